@@ -40,35 +40,43 @@ def read_accounts(hbase: Hbase, survey: Survey, counts: RedisProgress) -> tuple[
     rows = ledger.everything(hbase)
     absent = _absent_spools(records, spools, rows, counts)
     if changed := vanished_spools.changed_since(hbase, absent):
-        records, rows = records | changed, ledger.everything(hbase)
+        records = records | changed
+        rows = ledger.everything(hbase)
 
     on_other_hosts = {name: record for name, record in changed.items() if record.state is SpoolState.OPEN}
-    last_numbers = sorted(
-        last for kind in (records, counts.spools) for record in kind.values() for last in record.last.items()
-    )
-    accounts = reconcile_segments(rows, spools, counts.last_segments, dict(last_numbers), on_other_hosts.keys())
+    last_recorded = _last_segments([*records.values(), *counts.spools.values()])
+    accounts = reconcile_segments(rows, spools, counts.last_segments, last_recorded, on_other_hosts.keys())
     vanished = {name: absent[name] for name in absent.keys() - changed}
-    vanished |= _newer_in_redis(vanished_spools.find_absent(counts.spools, spools, {}), vanished, records, accounts)
+    absent_in_redis = vanished_spools.find_absent(counts.spools, spools, {})
+    vanished |= _newer_in_redis(absent_in_redis, vanished, records, accounts)
     accounts.problems.extend(vanished_spools.problem(name, vanished[name]) for name in sorted(vanished))
-    return replace(
+    accounts = replace(
         accounts,
         records=len(records),
         elsewhere=[record.node for record in on_other_hosts.values()],
         given_up={name: record for name, record in records.items() if record.state is SpoolState.GIVEN_UP},
         only_witness=_backup_without_witness(records, spools, rows, counts),
-    ), spools
+    )
+    return accounts, spools
+
+
+def _last_segments(records: list[SpoolRecord]) -> dict[str, int]:
+    """The highest segment number of each source in any of these records."""
+    ascending = sorted(last for record in records for last in record.last.items())
+    return dict(ascending)
 
 
 def _read_positions(hbase: Hbase, records: _Records, counts: RedisProgress) -> dict[str, Any]:
     """The positions of both sinks, which the hosts compare with their segments."""
-    removed, of_redis = spool_records.removed(records), counts.positions
-    gone = SegmentRanges(f"{source}:1:{number}" for source, number in removed.items() if number)
-    rows = ledger.rows_of(hbase.scan_except(ledger.TABLE, b"", ledger.MERGED.encode(), gone.row_ranges()))
-    of_hbase = {str(segment): (row.bytes, row.records, row.read) for segment, row, _ in rows}
-    if len(of_redis) > MANY_POSITIONS:  # every host gets them, so those of past spools are left out
-        current = {*removed, *(SegmentId.parse(name).source for name in of_hbase)}
-        of_redis = {source: of_redis[source] for source in current & of_redis.keys()}
-    return {"hbase": of_hbase, "redis": of_redis}
+    removed = spool_records.removed(records)
+    redis_positions = counts.positions
+    removed_ranges = SegmentRanges(f"{source}:1:{number}" for source, number in removed.items() if number)
+    rows = ledger.rows_of(hbase.scan_except(ledger.TABLE, b"", ledger.MERGED.encode(), removed_ranges.row_ranges()))
+    hbase_positions = {str(segment): (row.bytes, row.records, row.read) for segment, row, _ in rows}
+    if len(redis_positions) > MANY_POSITIONS:  # every host gets them, so those of past spools are left out
+        current_sources = {*removed, *(SegmentId.parse(name).source for name in hbase_positions)}
+        redis_positions = {source: redis_positions[source] for source in current_sources & redis_positions.keys()}
+    return {"hbase": hbase_positions, "redis": redis_positions}
 
 
 def _absent_spools(records: _Records, spools: list[SurveyedSpool], rows: _Rows, counts: RedisProgress) -> _Records:
@@ -83,20 +91,23 @@ def _absent_spools(records: _Records, spools: list[SurveyedSpool], rows: _Rows, 
 
 def _newer_in_redis(in_redis: _Records, vanished: _Records, in_hbase: _Records, accounts: Accounts) -> _Records:
     """Redis' records of vanished spools, where HBase has an older one or none."""
-    unrecorded = {problem.name[:ID_LENGTH] for problem in accounts.problems if problem.what == LOST} - in_hbase.keys()
-    return {
-        name: record
-        for name, record in in_redis.items()
-        if (record.at_ms > vanished[name].at_ms if name in vanished else name in unrecorded)
-    }
+    with_lost_segments = {problem.name[:ID_LENGTH] for problem in accounts.problems if problem.what == LOST}
+    unrecorded = with_lost_segments - in_hbase.keys()
+
+    def is_newer(name: str, record: SpoolRecord) -> bool:
+        if name in vanished:
+            return record.at_ms > vanished[name].at_ms
+        return name in unrecorded
+
+    return {name: record for name, record in in_redis.items() if is_newer(name, record)}
 
 
 def _backup_without_witness(records: _Records, spools: list[SurveyedSpool], rows: _Rows, counts: RedisProgress) -> str:
     """The latest restored backup that has a spool of which nothing else is left."""
-    witnessed = {*records, *(source[:ID_LENGTH] for spool in spools for source in spool.last)}
-    backups = (
-        row.notes[RESTORED]
-        for (source, _), row in rows.items()
-        if RESTORED in row.notes and source not in counts.last_segments and source[:ID_LENGTH] not in witnessed
-    )
+    on_hosts = {source[:ID_LENGTH] for spool in spools for source in spool.last}
+    witnessed = records.keys() | on_hosts
+    backups = []
+    for (source, _), row in rows.items():
+        if RESTORED in row.notes and source not in counts.last_segments and source[:ID_LENGTH] not in witnessed:
+            backups.append(row.notes[RESTORED])
     return max(backups, default="")

@@ -45,7 +45,9 @@ def of_cluster(
     most_runs: int = 0,
 ) -> Report:
     """Check a cluster with its spools and its Redis. See `report`."""
-    topology, client, survey = inventory.topology, client_of(inventory), partial(spool_survey.survey, inventory)
+    topology = inventory.topology
+    client = client_of(inventory)
+    survey = partial(spool_survey.survey, inventory)
     volumes = spool_survey.awaiting_adoption(inventory)  # a shipper may never have recorded their spools
     checked = report(
         topology.name, hbase, client, survey, runs(topology), most_runs, progress, every_id=every_id, show=show
@@ -70,41 +72,50 @@ def report(
 
     Only `every_id` finds single deleted events. With `show`, the stored events of other shows are not looked at.
     """
-    read = partial(with_retries, until=deadline(TIMEOUT_S), progress=progress)
+    retried = partial(with_retries, until=deadline(TIMEOUT_S), progress=progress)
     counts = redis_progress.read(client)
-    # runs that ended before the spools are read, so that their events are in the spools
+    # Only runs that have ended before the spools are read have all their events in the spools.
     finished = set(records.glob("*/run.json"))
     progress("reading the spools")
-    accounts, spools = read(partial(read_accounts, hbase, survey, counts))
-    stored = read(partial(StoredEvents, hbase, accounts.segments, counts.totals))
-    comparisons = read(partial(stored.check, show, every_id, progress))
-    folders = rehearsal_check.recent_runs(records, accounts.sources, most_runs) if finished and stored.has_table else []
-    folders = [folder for folder in folders if folder / "run.json" in finished]
-    certificates, sampled = read(partial(_compare_runs, hbase, folders, stored, every_id, progress))
+    accounts, spools = retried(partial(read_accounts, hbase, survey, counts))
+    stored = retried(partial(StoredEvents, hbase, accounts.segments, counts.totals))
+    comparisons = retried(partial(stored.check, show, every_id, progress))
+    folders = []
+    if finished and stored.has_table:
+        recent = rehearsal_check.recent_runs(records, accounts.sources, most_runs)
+        folders = [folder for folder in recent if folder / "run.json" in finished]
+    certificates, sampled = retried(partial(_compare_runs, hbase, folders, stored, every_id, progress))
 
     unknowns = list(_unchecked_sources(hbase, accounts, spools, counts))
-    of_shows = [problem for comparison in comparisons if (problem := comparison.problem)]
-    unknowns += [str(problem) for problem in of_shows if problem.what == UNCERTAIN_LOSS]
+    show_problems = [comparison.problem for comparison in comparisons if comparison.problem]
+    unknowns += [str(problem) for problem in show_problems if problem.what == UNCERTAIN_LOSS]
     unexplained = [run for run in certificates if run.missing and not _is_written_off(hbase, stored, run)]
     problems = [
         *accounts.problems,
         *counts.problems(spools),
-        *(problem for problem in of_shows if problem.what != UNCERTAIN_LOSS),
+        *(problem for problem in show_problems if problem.what != UNCERTAIN_LOSS),
         *_missing_id_problems(unexplained, accounts, unknowns),
     ]
+
+    erased = sum(run.missing for run in certificates if run not in unexplained)
+    given_up = sum(show_notes.accepted for name, show_notes in stored.notes.items() if show in ("", name))
+    has_losses = any(problem.what in LOSS_KINDS for problem in accounts.problems)
+    lost = stored.counted_only_by_redis() if has_losses else 0
+    has_counts = client is not None and not counts.error
+    uncounted = counts.count_backlog(accounts.segments) if has_counts else 0
     notes = [*unknowns, *_history_notes(accounts)]
-    if erased := sum(run.missing for run in certificates if run not in unexplained):
+    if erased:
         notes.append(f"{plural(erased, 'event of rehearsals was', 'events of rehearsals were')} erased or given up")
-    if given_up := sum(of_show.accepted for name, of_show in stored.notes.items() if show in ("", name)):
+    if given_up:
         notes.append(f"{plural(given_up, 'event')} disappeared from HBase, and the loss was accepted")
-    lost = stored.counted_only_by_redis() if any(problem.what in LOSS_KINDS for problem in accounts.problems) else 0
     if lost:
         notes.append(f"Redis has counted at least {plural(lost, 'event')} that HBase does not have")
-    has_counts = client is not None and not counts.error
-    if has_counts and (behind := counts.count_backlog(accounts.segments)):
-        notes.append(f"Redis has yet to count {plural(behind, 'stored event')} or more")
+    if uncounted:
+        notes.append(f"Redis has yet to count {plural(uncounted, 'stored event')} or more")
+
+    spools_read = sum(not spool.trouble for spool in spools)
     witnesses = {
-        f"the ledger with {plural(sum(not spool.trouble for spool in spools), 'spool')}": True,
+        f"the ledger with {plural(spools_read, 'spool')}": True,
         "the record of spools": accounts.records,
         "Redis": has_counts,
         "the table's identity": True,
@@ -134,7 +145,8 @@ def _unchecked_sources(
     hbase: Hbase, accounts: Accounts, spools: list[SurveyedSpool], counts: RedisProgress
 ) -> Iterator[str]:
     """A sentence for each source of evidence that could not be read."""
-    yield from (f"the spool of {node} is in use, but that host is not in the topology" for node in accounts.elsewhere)
+    for node in accounts.elsewhere:
+        yield f"the spool of {node} is in use, but that host is not in the topology"
     if counts.error:
         yield f"Redis does not answer, so its counts were not checked: {counts.error}"
     if not accounts.records and any(spool.spools for spool in spools) and not hbase.has_table(evidence.TABLE):
@@ -145,14 +157,17 @@ def _compare_runs(
     hbase: Hbase, folders: list[Path], stored: StoredEvents, every_id: bool, progress: Progress
 ) -> tuple[list[Certificate], list[str]]:
     """Return the certificates of the runs whose show was not deleted, and the runs that had only a spot check."""
-    certificates, sampled = [], []
+    certificates = []
+    sampled = []
     for folder in folders:
-        if first := None if every_id else rehearsal_check.spot_checked(folder, hbase):
-            certificates.append(first)
-            sampled.append(first.run)
+        spot_checked = None if every_id else rehearsal_check.spot_checked(folder, hbase)
+        if spot_checked:
+            certificates.append(spot_checked)
+            sampled.append(spot_checked.run)
         else:
             certificates += rehearsal_check.compare([folder], hbase, progress)
-    return [run for run in certificates if started_ms(run.run) > stored.erased.shows.get(run.show, -1)], sampled
+    undeleted = [run for run in certificates if started_ms(run.run) > stored.erased.shows.get(run.show, -1)]
+    return undeleted, sampled
 
 
 def _is_written_off(hbase: Hbase, stored: StoredEvents, run: Certificate) -> bool:
@@ -166,13 +181,17 @@ def _accepted_segments(accounts: Accounts) -> int:
 
 
 def _days_of_acceptance(accounts: Accounts) -> Iterator[str]:
-    yield from (account.row.notes[ACCEPTED] for account in accounts.segments if account.row.is_given_up)
-    yield from (str(datetime.fromtimestamp(record.at_ms / 1000, UTC).date()) for record in accounts.given_up.values())
+    for account in accounts.segments:
+        if account.row.is_given_up:
+            yield account.row.notes[ACCEPTED]
+    for record in accounts.given_up.values():
+        yield str(datetime.fromtimestamp(record.at_ms / 1000, UTC).date())
 
 
 def _history_notes(accounts: Accounts) -> Iterator[str]:
     """Notes about restores and accepted losses."""
-    if backups := [account.row.notes[RESTORED] for account in accounts.segments if RESTORED in account.row.notes]:
+    backups = [account.row.notes[RESTORED] for account in accounts.segments if RESTORED in account.row.notes]
+    if backups:
         yield f"restored from backup {max(backups)}: later losses are known only as far as spools and Redis show them"
     if segments := _accepted_segments(accounts):
         yield f"{plural(segments, 'segment')} with accepted losses"
@@ -181,7 +200,7 @@ def _history_notes(accounts: Accounts) -> Iterator[str]:
 
 
 def _missing_id_problems(certificates: list[Any], accounts: Accounts, unknowns: list[str]) -> list[Discrepancy]:
-    """The missing ids. If at least as many events wait in spools, the missing ones may be among them: returns none."""
+    """The problems of missing ids. If at least as many events wait in spools, it adds to `unknowns` instead."""
     missing = sum(certificate.missing for certificate in certificates)
     waiting = sum(account.waiting for account in accounts.segments if account.row.state != CORRUPT)
     if 0 < missing <= waiting:

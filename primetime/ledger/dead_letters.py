@@ -64,14 +64,14 @@ class Replay:
 
 
 def select_rows(selection: str) -> tuple[bytes, bytes]:
-    """First and last row of a selection: all letters, those of a source, or one by its name. UsageError if invalid."""
+    """The row range of a selection: all letters, those of a source, or one by its name. Raises UsageError."""
     if not selection:
         return b"", b""
-    source, _, place = selection.partition("/")
-    if not place:
+    source, _, position = selection.partition("/")
+    if not position:
         return dead_letters.rows_of(source)
     try:
-        number, offset, index = (int(part) for part in place.replace("/", ":").split(":"))
+        number, offset, index = (int(part) for part in position.replace("/", ":").split(":"))
         row = DeadLetter(SegmentId(source, number), offset, index, 0, b"", "").row()
     except (ValueError, struct.error) as error:
         raise UsageError(
@@ -82,7 +82,8 @@ def select_rows(selection: str) -> tuple[bytes, bytes]:
 
 def read(hbase: Hbase, selection: str = "") -> Iterator[Letter]:
     """The selected letters, in order."""
-    row, cells = b"", dict[bytes, bytes]()
+    row = b""
+    cells = dict[bytes, bytes]()
     for key, name, value, _ in hbase.scan(dead_letters.TABLE, *select_rows(selection)):
         if key != row and cells:
             yield _letter(row, cells)
@@ -95,68 +96,75 @@ def read(hbase: Hbase, selection: str = "") -> Iterator[Letter]:
 
 def _letter(row: bytes, cells: Mapping[bytes, bytes]) -> Letter:
     segment, offset, index = dead_letters.parse_row_key(row)
-    reason, received_ms = cells.get(b"reason", b"").decode(errors="replace"), int(cells.get(b"received_ms", b"0"))
-    letter = DeadLetter(segment, offset, index, received_ms, cells.get(b"event", b""), reason, UNVERIFIED not in cells)
+    reason = cells.get(b"reason", b"").decode(errors="replace")
+    received_ms = int(cells.get(b"received_ms", b"0"))
+    is_verified = UNVERIFIED not in cells
+    letter = DeadLetter(segment, offset, index, received_ms, cells.get(b"event", b""), reason, is_verified)
     return Letter(letter, REPLAYED in cells)
 
 
 def by_source(letters: Iterator[Letter]) -> dict[str, SourceSummary]:
     """Number of letters of each source, and the reasons of the waiting ones."""
-    found: dict[str, SourceSummary] = {}
+    summaries: dict[str, SourceSummary] = {}
     for letter in letters:
-        source = found.setdefault(letter.source, SourceSummary())
+        summary = summaries.setdefault(letter.source, SourceSummary())
         if letter.replayed:
-            source.replayed += 1
+            summary.replayed += 1
         else:
-            source.waiting += 1
-            source.reasons[letter.letter.reason] += 1
-    return found
+            summary.waiting += 1
+            summary.reasons[letter.letter.reason] += 1
+    return summaries
 
 
 def replay(hbase: Hbase, client: redis.Redis | None, selection: str, progress: Callable[[str], None]) -> Replay:
     """Process the selected letters again: store them in `events`, count them, then mark them as replayed."""
     letters = read(hbase, selection)
-    stored = before = 0
-    left: list[Letter] = []
+    stored = 0
+    replayed_before = 0
+    invalid: list[Letter] = []
     while chunk := list(islice(letters, REPLAY_BATCH)):
-        before += sum(letter.replayed for letter in chunk)
-        fit: list[Letter] = []
+        valid: list[Letter] = []
         for letter in chunk:
-            if not letter.replayed:
-                (left if isinstance(select(letter.letter.event), Rejected) else fit).append(letter)
-        if fit:
-            _store(hbase, client, fit)
+            if letter.replayed:
+                replayed_before += 1
+            elif isinstance(select(letter.letter.event), Rejected):
+                invalid.append(letter)
+            else:
+                valid.append(letter)
+        if valid:
+            _store(hbase, client, valid)
         if client:  # also for letters that an interrupted replay has marked
             client.delete(*[_position_key(letter) for letter in chunk])
-        stored += len(fit)
-        progress(f"{stored} stored, {len(left)} cannot be stored")
-    return Replay(stored, before, left)
+        stored += len(valid)
+        progress(f"{stored} stored, {len(invalid)} cannot be stored")
+    return Replay(stored, replayed_before, invalid)
 
 
 def _store(hbase: Hbase, client: redis.Redis | None, letters: list[Letter]) -> None:
     batch = Batch()
-    for each in letters:
-        letter = each.letter
+    for entry in letters:
+        letter = entry.letter
         end = letter.offset + len(letter.event)
         record = Record(letter.offset, letter.offset, end, letter.received_ms, [letter.event])
-        batch.add(letter.segment, [record if letter.verified else record._replace(unverified=1)])
+        if not letter.verified:
+            record = record._replace(unverified=1)
+        batch.add(letter.segment, [record])
     hbase.put("events", batch.rows)
     if client:
         _count(client, letters)
-    hbase.put(
-        dead_letters.TABLE, {each.letter.row(): [(REPLAYED, b"yes", each.letter.received_ms)] for each in letters}
-    )
+    marks = {entry.letter.row(): [(REPLAYED, b"yes", entry.letter.received_ms)] for entry in letters}
+    hbase.put(dead_letters.TABLE, marks)
 
 
 def _count(client: redis.Redis, letters: list[Letter]) -> None:
     """Count letters in Redis. Each has its own position there, so it counts once even after an interruption."""
     apply = script(client)
-    for each in letters:
-        letter = each.letter
+    for entry in letters:
+        letter = entry.letter
         move = Move("", "counted", [letter.event], letter.received_ms // QUARTER_MS)
         if not letter.verified:
             move = replace(move, events=[], unverified=[letter.event])
-        answer = apply(keys=[_position_key(each)], args=[encoding.encode(move, each.source, RETENTION_S)])
+        answer = apply(keys=[_position_key(entry)], args=[encoding.encode(move, entry.source, RETENTION_S)])
         if answer[0] == FENCED:
             raise redis.RedisError("`ledger reconcile` is running: replay again when it has finished")
 

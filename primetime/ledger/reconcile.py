@@ -1,6 +1,6 @@
 """Compares the live counts in Redis with HBase, and corrects Redis while shippers are running.
 
-During the comparison, a fence stops changes to Redis' counts and positions (apply.lua checks it); HBase continues. So
+During the comparison, a fence stops changes to Redis' counts and positions (fence.py), while HBase continues. So
 the counts must equal everything in HBase, minus the events that Redis will count after the fence: those behind its
 positions in the spools, unless Redis has already seen them. Corrections are made in transactions of a thousand votes
 and a final one for everything else. All of them fail if the fence expires.
@@ -12,11 +12,8 @@ Redis has yet to count.
 
 from __future__ import annotations
 
-import secrets
-import threading
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -31,6 +28,7 @@ from primetime.core.verdict import Verdict
 from primetime.core.visible import visible
 from primetime.core.waiting import attempts
 from primetime.ledger.disk_partitions import DiskPartitions
+from primetime.ledger.fence import FENCE_KEY, hold_fence, transact
 from primetime.ledger.recount_from_hbase import Counts, recount
 from primetime.ledger.redis_progress import read_positions
 from primetime.ledger.spool_survey import SurveyedSpool
@@ -47,20 +45,18 @@ from primetime.storage.tables import digests, evidence, spool_records
 from primetime.storage.tables.ledger import OPEN, Row, everything, merged_ranges
 
 MAX_LISTED_DIFFERENCES = 100
-FENCE_KEY = "fence"
-FENCE_TTL_S = 30  # it expires after this time if its holder has died
 CATCH_UP_TIMEOUT_S = 60.0  # how long HBase may take to catch up with Redis
 _REDIS_BATCH = 1000
 
 NEVER_MS = 1 << 62
 
 Value = dict[str, str] | str
-Change = tuple[Value | None, Value | None]  # what Redis has, what it should have
+Change = tuple[Value | None, Value | None]  # the value in Redis, and the correct one
 
 
 @dataclass(frozen=True)
 class Difference:
-    """A value in Redis that differs from HBase. None: missing."""
+    """A value in Redis that differs from HBase. None stands for a missing value."""
 
     key: str
     field: str
@@ -69,9 +65,10 @@ class Difference:
 
     def __str__(self) -> str:
         # polls, users and choices come from clients and may contain anything
-        key, field, redis, hbase = map(
-            visible, (self.key, self.field, self.redis or "nothing", self.hbase or "nothing")
-        )
+        key = visible(self.key)
+        field = visible(self.field)
+        redis = visible(self.redis or "nothing")
+        hbase = visible(self.hbase or "nothing")
         return f"{key} {field}".rstrip() + f": {redis} in Redis, {hbase} according to HBase"
 
 
@@ -108,10 +105,10 @@ class Reconciled:
 
 @dataclass(frozen=True)
 class Collectors:
-    """Access to the spools. `survey`: their contents; `pending`: events behind given positions."""
+    """Access to the spools."""
 
-    survey: Callable[[Mapping[str, Any]], list[SurveyedSpool]]
-    pending: Callable[[Mapping[str, str]], Iterable[tuple[bytes, int]]]
+    survey: Callable[[Mapping[str, Any]], list[SurveyedSpool]]  # returns their contents
+    pending: Callable[[Mapping[str, str]], Iterable[tuple[bytes, int]]]  # returns the events behind given positions
 
 
 def reconcile(
@@ -124,89 +121,67 @@ def reconcile(
     apply: bool,
     progress: Callable[[str], None],
 ) -> Reconciled:
-    """Compare `shows`; with `apply` correct Redis. `whole`: these are all shows, so gaps are closed too."""
-    with _fence(client) as token, DiskPartitions() as by_user, DiskPartitions() as by_identity:
-        ballots, undecided = Ballots(by_user), UndecidedEvents(by_identity)
-        found = Reconciled(list(shows))
+    """Compare `shows`, and with `apply` correct Redis. With `whole`, these are all shows, so gaps are closed too."""
+    with hold_fence(client) as token, DiskPartitions() as by_user, DiskPartitions() as by_identity:
+        ballots = Ballots(by_user)
+        undecided = UndecidedEvents(by_identity)
+        result = Reconciled(list(shows))
         positions = read_positions(client)
         spools = collectors.survey({})
-        found.positions = _corrected_positions(positions, spools)
-        positions |= found.positions
-        of_spools = {source: positions.get(source, "") for source in _last_segments(spools)}
-        wait_for_hbase(hbase, of_spools, progress, CATCH_UP_TIMEOUT_S)
+        result.positions = _corrected_positions(positions, spools)
+        positions |= result.positions
+        spool_positions = {source: positions.get(source, "") for source in _last_segments(spools)}
+        wait_for_hbase(hbase, spool_positions, progress, CATCH_UP_TIMEOUT_S)
         since_ms = min((spool.at_ms for spool in spools), default=NEVER_MS)
         pending = PendingEvents(collectors.pending(positions))
         counted = {}
         for show in shows:
             progress(f"counting {show} in HBase")
             windows = parse_windows(in_redis.read(client, show) | in_hbase.read(hbase, show))
-            counted[show] = recount(
-                hbase, show, pending, since_ms, ballots, undecided, windows, past.since_ms(client, show)
-            )
-        # including events that arrived meanwhile
-        _count_undecided(client, counted, PendingEvents(collectors.pending(positions)), undecided)
+            past_since_ms = past.since_ms(client, show)
+            counted[show] = recount(hbase, show, pending, since_ms, ballots, undecided, windows, past_since_ms)
+        pending_now = PendingEvents(collectors.pending(positions))  # includes the events that have arrived meanwhile
+        _count_undecided(client, counted, pending_now, undecided)
         changes: dict[str, Change] = {}
         for counts in counted.values():
             changes |= _compare(client, counts.keys(), {f"count:{counts.show}", f"total:{counts.show}"})
         progress("comparing votes")
-        tallies = _tally_keys(client, shows)
-        changes |= _compare(client, _reconcile_votes(client, token, shows, ballots, found, apply), tallies)
-        for key, pair in changes.items():
-            _add_differences(found, key, *pair)
-        gaps = [str(key) for key in client.scan_iter("gap:*", count=1000)] if whole else []
-        found.gaps = sorted(gaps)
+        tally_keys = _tally_keys(client, shows)
+        correct_tallies = _reconcile_votes(client, token, shows, ballots, result, apply)
+        changes |= _compare(client, correct_tallies, tally_keys)
+        for key, (actual, wanted) in changes.items():
+            _add_differences(result, key, actual, wanted)
+        if whole:
+            result.gaps = sorted(str(key) for key in client.scan_iter("gap:*", count=1000))
         if apply:
             _record_total_changes(hbase, changes)
-            _apply(client, token, changes, found)
-            found.applied = True
-        return found
-
-
-@contextmanager
-def _fence(client: redis.Redis) -> Iterator[str]:
-    """Stop changes to Redis' counts. A thread renews the fence for as long as HBase takes."""
-    token = secrets.token_hex(8)
-    if not client.set(FENCE_KEY, token, nx=True, ex=FENCE_TTL_S):
-        raise PrimetimeError(
-            "another command is reconciling", hint=f"wait until it has finished, or {FENCE_TTL_S} s if it was killed"
-        )
-    ended = threading.Event()
-
-    def hold() -> None:
-        while not ended.wait(FENCE_TTL_S / 6):
-            try:
-                client.expire(FENCE_KEY, FENCE_TTL_S)
-            except redis.RedisError:
-                continue  # try again; if the fence expires meanwhile, nothing is applied
-
-    holder = threading.Thread(target=hold, daemon=True)
-    holder.start()
-    try:
-        yield token
-    finally:
-        ended.set()
-        holder.join()
-        if client.get(FENCE_KEY) == token:
-            client.delete(FENCE_KEY)
+            _apply(client, token, changes, result)
+            result.applied = True
+        return result
 
 
 def _corrected_positions(positions: Mapping[str, str], spools: Sequence[SurveyedSpool]) -> dict[str, str]:
-    """Replacements for positions that no sink can have written: the start of the spool, because Redis recognises events
-    that it has already counted. PrimetimeError if a spool cannot be read: its events would be taken for counted."""
+    """Replace each position that no sink can have written by the start of its spool.
+
+    That is safe, because Redis recognises events that it has already counted. Raises PrimetimeError if a spool cannot
+    be read, because its events would be taken for counted.
+    """
     for spool in spools:
         if spool.trouble:
             raise PrimetimeError(spool.trouble)
     last = _last_segments(spools)
     lowest: dict[str, int] = {}
-    for name in (name for spool in spools for name in spool.segments):
-        source, _, number = name.rpartition("-")
-        lowest[source] = min(int(number), lowest.get(source, int(number)))
+    for spool in spools:
+        for name in spool.segments:
+            source, _, number = name.rpartition("-")
+            lowest[source] = min(int(number), lowest.get(source, int(number)))
     corrected = {}
     for source, position in positions.items():
-        matched = POSITION.fullmatch(position)
-        beyond = matched and source in last and (int(matched[1]), int(matched[2])) > (last[source] + 1, 0)
-        if matched is None or beyond:
-            corrected[source] = f"{lowest.get(source, last.get(source, 0) + 1)}:0"
+        match = POSITION.fullmatch(position)
+        next_segment = last.get(source, 0) + 1
+        is_beyond_spool = match and source in last and (int(match[1]), int(match[2])) > (next_segment, 0)
+        if match is None or is_beyond_spool:
+            corrected[source] = f"{lowest.get(source, next_segment)}:0"
     return corrected
 
 
@@ -219,7 +194,9 @@ def wait_for_hbase(
 ) -> None:
     """Wait until HBase has stored all events before these positions of Redis. Raises PrimetimeError."""
     for _ in attempts(within_s, 0.5):
-        behind = _late_sources(everything(hbase), positions, spool_records.removed(spool_records.read_all(hbase)))
+        rows = everything(hbase)
+        removed = spool_records.removed(spool_records.read_all(hbase))
+        behind = _late_sources(rows, positions, removed)
         if not behind:
             return
         progress(f"waiting for HBase to catch up with Redis: {', '.join(behind)}")
@@ -231,7 +208,7 @@ def wait_for_hbase(
 
 def _late_sources(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]) -> list[str]:
     """Sources of which Redis has counted more than HBase has stored. Segments that left the spool never arrive."""
-    open_ = {key for key, row in rows.items() if row.state == OPEN and key.number > removed.get(key.source, 0)}
+    open_segments = {key for key, row in rows.items() if row.state == OPEN and key.number > removed.get(key.source, 0)}
     merged = merged_ranges(rows)
     reached = {source: max(merged.highest(source), removed.get(source, 0)) for source in positions}
     for segment, row in rows.items():
@@ -240,10 +217,11 @@ def _late_sources(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], r
     behind = []
     for source, position in positions.items():
         number, offset = (int(part) for part in (position or "1:0").split(":"))
-        here = rows.get(SegmentId(source, number), Row())
-        before = any(segment.source == source and segment.number < number for segment in open_)
-        is_partial = here.state == OPEN and here.bytes < offset and number > removed.get(source, 0)
-        if before or reached.get(source, 0) < number - 1 or is_partial:
+        current_row = rows.get(SegmentId(source, number), Row())
+        has_earlier_open = any(segment.source == source and segment.number < number for segment in open_segments)
+        is_partial = current_row.state == OPEN and current_row.bytes < offset and number > removed.get(source, 0)
+        lacks_segments = reached.get(source, 0) < number - 1
+        if has_earlier_open or lacks_segments or is_partial:
             behind.append(source)
     return behind
 
@@ -251,7 +229,7 @@ def _late_sources(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], r
 def _count_undecided(
     client: redis.Redis, counted: Mapping[str, Counts], pending: PendingEvents, undecided: UndecidedEvents
 ) -> None:
-    """Count the undecided events that Redis has already counted: those not behind a position, and those it has seen."""
+    """Count the undecided events that Redis has counted: it has passed their position, or has already seen them."""
     for events in undecided:
         behind: list[tuple[Event, int]] = []
         for event in events:
@@ -270,36 +248,38 @@ def already_counted(client: redis.Redis, events: Sequence[tuple[Event, int]]) ->
     pipe = client.pipeline(transaction=False)
     for event, quarter in events:
         identity = int.from_bytes(event.digest)
-        bucket, member = identity & ((1 << BUCKET_BITS) - 1), str(identity >> BUCKET_BITS)
+        bucket = identity & ((1 << BUCKET_BITS) - 1)
+        member = str(identity >> BUCKET_BITS)
         for near in (quarter - 1, quarter, quarter + 1):
             pipe.sismember(f"seen:{near}:{bucket}", member)
     answers = pipe.execute()
-    for place, (event, _) in enumerate(events):
-        if any(answers[3 * place : 3 * place + 3]):
+    for index, (event, _) in enumerate(events):
+        if any(answers[3 * index : 3 * index + 3]):
             yield event
 
 
 def _tally_keys(client: redis.Redis, shows: Iterable[str]) -> set[str]:
-    places = [f"{show}{kind}" for show in shows for kind in ("", UNVERIFIED)]
-    return {str(key) for place in places for key in client.scan_iter(f"tally:{place}:*", count=1000)}
+    prefixes = [f"{show}{kind}" for show in shows for kind in ("", UNVERIFIED)]
+    return {str(key) for prefix in prefixes for key in client.scan_iter(f"tally:{prefix}:*", count=1000)}
 
 
 def _reconcile_votes(
     client: redis.Redis, token: str, shows: Sequence[str], ballots: Ballots, reconciled: Reconciled, apply: bool
 ) -> dict[str, Value]:
     """Compare all votes, correct different ones if `apply` is set, and return the tallies as they should be."""
-    for key in (str(key) for show in shows for key in client.scan_iter(f"vote:{show}[:/]*", count=1000)):
-        show, poll, verified, place = parse_vote_key(key)
-        for user, text in client.hscan_iter(key, count=1000):
-            ballots.counted(show, poll, user, text, verified=verified, place=place)
+    for compared_show in shows:
+        for key in map(str, client.scan_iter(f"vote:{compared_show}[:/]*", count=1000)):
+            show, poll, verified, place = parse_vote_key(key)
+            for user, text in client.hscan_iter(key, count=1000):
+                ballots.counted(show, poll, user, text, verified=verified, place=place)
     past_shows = {show for show in shows if past.since_ms(client, show)}  # they keep no ballots
     tallies: dict[str, Counter[str]] = {}
     for votes in ballots.votes():
         for vote in votes:
             if vote.choice is not None:
                 tallies.setdefault(vote.keys[1], Counter())[vote.choice] += 1
-        kept = (vote._replace(hbase=None) if vote.show in past_shows else vote for vote in votes)
-        wrong = [vote for vote in kept if vote.redis != vote.hbase]
+        as_kept_in_redis = (vote._replace(hbase=None) if vote.show in past_shows else vote for vote in votes)
+        wrong = [vote for vote in as_kept_in_redis if vote.redis != vote.hbase]
         for vote in wrong:
             reconciled.add_difference(vote.keys[0], vote.user, vote.redis, vote.hbase)
         if apply:
@@ -309,38 +289,45 @@ def _reconcile_votes(
 
 def _set_votes(client: redis.Redis, token: str, wrong: Sequence[Vote]) -> None:
     for start in range(0, len(wrong), _REDIS_BATCH):
-        _transact(client, token, partial(_queue_votes, wrong[start : start + _REDIS_BATCH]))
+        transact(client, token, partial(_queue_votes, wrong[start : start + _REDIS_BATCH]))
 
 
 def _queue_votes(votes: Iterable[Vote], pipe: Any) -> None:
-    right: dict[str, dict[str, str]] = {}
+    correct_votes: dict[str, dict[str, str]] = {}
     for vote in votes:
         key = vote.keys[0]
         if vote.hbase is None:
             pipe.hdel(key, vote.user)
         else:
-            right.setdefault(key, {})[vote.user] = vote.hbase
-    for key, mapping in right.items():
+            correct_votes.setdefault(key, {})[vote.user] = vote.hbase
+    for key, mapping in correct_votes.items():
         pipe.hset(key, mapping=mapping)
 
 
 def _compare(client: redis.Redis, wanted: Mapping[str, Value], keys: Iterable[str]) -> dict[str, Change]:
-    """Key → (value in Redis, correct value) for differences, among `keys` and the keys of `wanted`."""
-    found: dict[str, Change] = {}
+    """The differences among `keys` and the keys of `wanted`."""
+    changes: dict[str, Change] = {}
     for key in sorted({*keys, *wanted}):
-        read: Any = client.get(key) if key.startswith("total:") else client.hgetall(key)
-        has: Value | None = read or None
-        if has != wanted.get(key):
-            found[key] = has, wanted.get(key)
-    return found
+        reply: Any = client.get(key) if key.startswith("total:") else client.hgetall(key)
+        actual: Value | None = reply or None
+        if actual != wanted.get(key):
+            changes[key] = actual, wanted.get(key)
+    return changes
 
 
-def _add_differences(found: Reconciled, key: str, has: Value | None, wanted: Value | None) -> None:
-    actual = has if isinstance(has, dict) else {} if has is None else {"": has}
-    expected = wanted if isinstance(wanted, dict) else {} if wanted is None else {"": wanted}
+def _as_fields(value: Value | None) -> dict[str, str]:
+    """A value as a hash. A string becomes one field without a name."""
+    if value is None:
+        return {}
+    return value if isinstance(value, dict) else {"": value}
+
+
+def _add_differences(result: Reconciled, key: str, redis_value: Value | None, wanted: Value | None) -> None:
+    actual = _as_fields(redis_value)
+    expected = _as_fields(wanted)
     for name in sorted(actual.keys() | expected.keys()):
         if actual.get(name) != expected.get(name):
-            found.add_difference(key, name, actual.get(name), expected.get(name))
+            result.add_difference(key, name, actual.get(name), expected.get(name))
 
 
 def _record_total_changes(hbase: Hbase, changes: Mapping[str, Change]) -> None:
@@ -350,49 +337,37 @@ def _record_total_changes(hbase: Hbase, changes: Mapping[str, Change]) -> None:
         for key, values in changes.items():
             kind, _, show = key.partition(":")
             if kind == "total":
-                before, after = (int(text) if isinstance(text, str) and text.isdecimal() else 0 for text in values)
+                before, after = map(_as_number, values)
                 digests.write_notes(hbase, show, {"uncounted": notes[show].uncounted + before - after})
 
 
-def _apply(client: redis.Redis, token: str, changes: Mapping[str, Change], found: Reconciled) -> None:
-    def add(pipe: Any) -> None:
-        for key, (has, wanted) in changes.items():
-            _queue_correction(pipe, key, has, wanted)
-        for source, position in found.positions.items():
+def _as_number(value: Value | None) -> int:
+    return int(value) if isinstance(value, str) and value.isdecimal() else 0
+
+
+def _apply(client: redis.Redis, token: str, changes: Mapping[str, Change], result: Reconciled) -> None:
+    def queue_commands(pipe: Any) -> None:
+        for key, (actual, wanted) in changes.items():
+            _queue_correction(pipe, key, actual, wanted)
+        for source, position in result.positions.items():
             pipe.set(f"position:{source}", position)
-        for gap in found.gaps:
+        for gap in result.gaps:
             pipe.delete(gap)
         pipe.delete(FENCE_KEY)
 
-    _transact(client, token, add)
+    transact(client, token, queue_commands)
 
 
-def _transact(client: redis.Redis, token: str, add: Callable[[Any], None]) -> None:
-    """Run the commands that `add` puts into the pipe as one transaction. PrimetimeError if the fence has expired."""
-    with client.pipeline() as pipe:
-        while True:
-            pipe.watch(FENCE_KEY)  # type: ignore[no-untyped-call]  # the transaction also fails if it expires
-            if pipe.get(FENCE_KEY) != token:
-                raise PrimetimeError("the fence expired before all corrections were made", hint="run the command again")
-            pipe.multi()
-            add(pipe)
-            try:
-                pipe.execute()
-            except redis.WatchError:
-                continue  # usually the fence was only renewed
-            return
-
-
-def _queue_correction(pipe: Any, key: str, has: Value | None, wanted: Value | None) -> None:
+def _queue_correction(pipe: Any, key: str, actual: Value | None, wanted: Value | None) -> None:
     if wanted is None:
         pipe.delete(key)
     elif isinstance(wanted, str):
         pipe.set(key, wanted)
     else:
-        before = has if isinstance(has, dict) else {}
-        gone = list(before.keys() - wanted.keys())
-        new = [(name, value) for name, value in wanted.items() if before.get(name) != value]
-        for start in range(0, len(gone), _REDIS_BATCH):
-            pipe.hdel(key, *gone[start : start + _REDIS_BATCH])
-        for start in range(0, len(new), _REDIS_BATCH):
-            pipe.hset(key, mapping=dict(new[start : start + _REDIS_BATCH]))
+        actual_fields = actual if isinstance(actual, dict) else {}
+        surplus_names = list(actual_fields.keys() - wanted.keys())
+        changed_fields = [(name, value) for name, value in wanted.items() if actual_fields.get(name) != value]
+        for start in range(0, len(surplus_names), _REDIS_BATCH):
+            pipe.hdel(key, *surplus_names[start : start + _REDIS_BATCH])
+        for start in range(0, len(changed_fields), _REDIS_BATCH):
+            pipe.hset(key, mapping=dict(changed_fields[start : start + _REDIS_BATCH]))

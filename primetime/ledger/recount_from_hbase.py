@@ -29,7 +29,7 @@ class Counts:
     void: set[bytes] = field(default_factory=set)  # identities of votes that do not count in their poll
 
     def add(self, event: bytes, identity: bytes) -> None:
-        """Count an event. `identity`: the half that is a digest, which tells whether it came with a valid token."""
+        """Count an event. `identity` is its digest, which tells whether it came with a valid token."""
         selected = select(event)
         if isinstance(selected, Rejected):
             return
@@ -38,16 +38,17 @@ class Counts:
         if identity in self.void:
             self.void.remove(identity)
         elif type_ == "vote" and (vote := vote_of(selected, event)):
-            place = place_of(stated_place(selected), places_in(self.windows, self.show, vote[0]))
-            self.ballots.cast(self.show, *vote, verified=identity == digest(event), place=place)
+            poll, user, ballot = vote
+            place = place_of(stated_place(selected), places_in(self.windows, self.show, poll))
+            self.ballots.cast(self.show, poll, user, ballot, verified=identity == digest(event), place=place)
 
     def keys(self) -> dict[str, dict[str, str] | str]:
-        """Key → the correct value in Redis. Keys that should not exist are missing."""
-        found: dict[str, dict[str, str] | str] = {}
+        """The correct value of each key in Redis. Keys that should not exist are left out."""
+        values: dict[str, dict[str, str] | str] = {}
         if self.events:
-            found[f"count:{self.show}"] = {field: str(count) for field, count in self.events.items()}
-            found[f"total:{self.show}"] = str(self.events.total())
-        return found
+            values[f"count:{self.show}"] = {field: str(count) for field, count in self.events.items()}
+            values[f"total:{self.show}"] = str(self.events.total())
+        return values
 
 
 def recount(
@@ -60,14 +61,18 @@ def recount(
     windows: Windows,
     past_since_ms: int | None = None,
 ) -> Counts:
-    """Count a show's events. Those in `pending` (digests) or received since `since_ms` become `undecided`, because
-    Redis may not have counted them yet."""
+    """Count a show's events.
+
+    Events whose digest is in `pending`, or that were received since `since_ms`, go to `undecided` instead, because
+    Redis may not have counted them yet.
+    """
     counts = Counts(show, ballots, windows)
-    for slice_ in range(SALTS):
-        start, stop = rows_of_show(slice_, show)
+    for salt in range(SALTS):
+        start, stop = rows_of_show(salt, show)
         cells = (cell for page in hbase.versions("events", start, stop) for cell in page.cells())
         for (_, qualifier, event), versions in groupby(cells, itemgetter(0, 1, 2)):
-            identity, receipts_ms = qualifier[-DIGEST_LENGTH:], [cell[3] for cell in versions]
+            identity = qualifier[-DIGEST_LENGTH:]
+            receipts_ms = [cell[3] for cell in versions]
             if is_void(show, event, receipts_ms, windows, past_since_ms):
                 counts.void.add(identity)
             if identity in pending or receipts_ms[0] >= since_ms:
@@ -84,10 +89,15 @@ def is_void(show: str, event: bytes, receipts_ms: Sequence[int], windows: Window
     if not windows:
         return False
     selected = select(event)
-    if isinstance(selected, Rejected) or not (vote := vote_of(selected, event)):
+    if isinstance(selected, Rejected):
+        return False
+    vote = vote_of(selected, event)
+    if not vote:
         return False
     poll, _, (_, _, choice) = vote
-    if not (window := windows.get((show, poll))):
+    window = windows.get((show, poll))
+    if not window:
         return False
     place = place_of(stated_place(selected), window.votes_per_viewer)
-    return not (place and choice in window.choices and any(map(window.includes, receipts_ms)))
+    is_taken = place and choice in window.choices and any(map(window.includes, receipts_ms))
+    return not is_taken

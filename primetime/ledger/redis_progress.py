@@ -29,7 +29,7 @@ return {page[1], cjson.encode(values)}
 
 @dataclass(frozen=True)
 class RedisProgress:
-    """How far Redis has counted: `positions` by source, `totals` by show. `error`: why Redis was not read."""
+    """Redis' `positions` by source and `totals` by show. `error` has the reason if Redis was not read."""
 
     positions: dict[str, str] = field(default_factory=dict)
     totals: dict[str, int] = field(default_factory=dict)
@@ -40,8 +40,11 @@ class RedisProgress:
     @cached_property
     def last_segments(self) -> dict[str, int]:
         """The last segment of each source of which Redis has read something."""
-        matches = filter(None, map(POSITION.fullmatch, set(self.positions.values())))
-        numbers = {match[0]: int(match[1]) - (int(match[2]) == 0) for match in matches}
+        numbers = {}
+        for position in set(self.positions.values()):
+            if match := POSITION.fullmatch(position):
+                number, offset = map(int, match.groups())
+                numbers[position] = number if offset else number - 1
         return {source: numbers[position] for source, position in self.positions.items() if position in numbers}
 
     def count_backlog(self, accounts: Sequence[Account]) -> int:
@@ -55,15 +58,16 @@ class RedisProgress:
     def problems(self, spools: Sequence[SurveyedSpool]) -> Iterator[Discrepancy]:
         """Positions that no sink can have written, and gaps in the counts."""
         last = {source: number for spool in spools for source, number in spool.last.items()}
-        for source in sorted(source for source in self.positions if source in last or source not in self.last_segments):
+        to_check = (source for source in self.positions if source in last or source not in self.last_segments)
+        for source in sorted(to_check):
             position = self.positions[source]
             number, _, offset = position.partition(":")
             if not (number.isdecimal() and offset.isdecimal() and int(number) > 0):
-                why = f"Redis' position is {position!r}: correct it with {_repair_command()}"
-                yield Discrepancy(BAD_POSITION, f"position:{source}", why)
+                reason = f"Redis' position is {position!r}: correct it with {_repair_command()}"
+                yield Discrepancy(BAD_POSITION, f"position:{source}", reason)
             elif source in last and (int(number), int(offset)) > (last[source] + 1, 0):
-                why = f"Redis' position is {position}, but the spool ends at {last[source]}"
-                yield Discrepancy(BAD_POSITION, str(SegmentId(source, int(number))), why)
+                reason = f"Redis' position is {position}, but the spool ends at {last[source]}"
+                yield Discrepancy(BAD_POSITION, str(SegmentId(source, int(number))), reason)
         yield from self.gaps
 
 
@@ -72,21 +76,21 @@ def read(client: redis.Redis | None) -> RedisProgress:
         return RedisProgress()
     try:
         positions = read_positions(client)
-        gaps = [
-            Discrepancy(
-                COUNT_GAP,
-                source,
-                f"Redis lacks {start!s} to {end!s}, which has left the spool: run {_repair_command()}",
-            )
-            for source in (str(key).removeprefix("gap:") for key in client.scan_iter("gap:*", count=SCAN_COUNT))
-            for start, end in client.hgetall(f"gap:{source}").items()
-        ]
+        gaps = list(_read_gaps(client))
         totals = {show: int(text) for show, text in _scan_values(client, "total:") if text.isdecimal()}
         records = client.hgetall(spool_records.IN_REDIS)
     except redis.RedisError as error:
         return RedisProgress(error=str(error) or type(error).__name__)
     spools = {str(name): spool_records.decode(str(text).encode()) for name, text in records.items()}
     return RedisProgress(positions, totals, gaps, spools=spools)
+
+
+def _read_gaps(client: redis.Redis) -> Iterator[Discrepancy]:
+    for key in client.scan_iter("gap:*", count=SCAN_COUNT):
+        source = str(key).removeprefix("gap:")
+        for start, end in client.hgetall(f"gap:{source}").items():
+            reason = f"Redis lacks {start!s} to {end!s}, which has left the spool: run {_repair_command()}"
+            yield Discrepancy(COUNT_GAP, source, reason)
 
 
 def read_positions(client: redis.Redis) -> dict[str, str]:

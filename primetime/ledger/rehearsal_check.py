@@ -32,9 +32,10 @@ def recent_runs(folder: Path, sources: Iterable[str], most: int) -> list[Path]:
     ulids = [source[:26] for source in sources if ULID.fullmatch(source[:26])]
     if not ulids or not folder.is_dir():
         return []
-    born_ms = min(started_ms(ulid) for ulid in ulids)
+    created_ms = min(started_ms(ulid) for ulid in ulids)
     runs = sorted((path.parent for path in folder.glob("*/run.json")), reverse=True)
-    return [run for run in runs if _RUN_NAME.fullmatch(run.name) and started_ms(run.name) >= born_ms][:most]
+    own_runs = [run for run in runs if _RUN_NAME.fullmatch(run.name) and started_ms(run.name) >= created_ms]
+    return own_runs[:most]
 
 
 def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], None]) -> list[Certificate]:
@@ -47,31 +48,34 @@ def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], Non
             progress(f"skipped: {error}")
             continue
         progress(f"reading run {record.burst.run}")
-        found = StoredEvents(record.burst)
-        found.read(hbase)
-        certificates.append(certify(record, found))
+        stored = StoredEvents(record.burst)
+        stored.read(hbase)
+        certificates.append(certify(record, stored))
     return certificates
 
 
 def spot_checked(folder: Path, hbase: Hbase) -> Certificate | None:
     """The first certificate of a large run, if it found all events and HBase still has a drawn one of each salt.
 
-    This notices the loss of a region, a table or a show. None: the whole run must be read.
+    This notices the loss of a region, a table or a show. Returns None if the whole run must be read.
     """
     try:
-        record, first = Record.load(folder), Certificate.load(folder / "certificate.json")
+        record = Record.load(folder)
+        certificate = Certificate.load(folder / "certificate.json")
     except (PrimetimeError, OSError, ValueError, TypeError):
         return None
-    if first.missing or first.acked <= MAX_FULL_READ_EVENTS:
+    if certificate.missing or certificate.acked <= MAX_FULL_READ_EVENTS:
         return None
-    found, numbers = StoredEvents(record.burst), _one_of_each_salt(record)
-    found.look_up(hbase, numbers)
-    return first if len(numbers) == SALTS and not found.missing(numbers) else None
+    stored = StoredEvents(record.burst)
+    numbers = _one_of_each_salt(record)
+    stored.look_up(hbase, numbers)
+    return certificate if len(numbers) == SALTS and not stored.missing(numbers) else None
 
 
 def _one_of_each_salt(record: Record) -> list[int]:
     """Random acknowledged events; fewer than SALTS if nearly no request was acknowledged."""
-    burst, drawn = record.burst, dict[int, int]()
+    burst = record.burst
+    drawn = dict[int, int]()
     for number in random.choices(range(burst.plan.updates), k=SAMPLE_DRAWS):
         if record.outcomes[number // burst.plan.batch] == ACKED:
             drawn[salt(event_id(burst.run_bytes, number))] = number
@@ -80,17 +84,12 @@ def _one_of_each_salt(record: Record) -> list[int]:
 
 def problems(certificates: Iterable[Certificate]) -> list[Discrepancy]:
     """Missing events of these runs. Certificates name only some of the ids; the rest is one problem."""
-    found = []
+    discrepancies = []
     for certificate in certificates:
-        named = [
-            Discrepancy("missing", id_, f"acknowledged in run {certificate.run}, not stored")
-            for id_ in certificate.missing_ids
-        ]
-        more = certificate.missing - len(named)
-        rest = Discrepancy(
-            "missing",
-            f"{more} more of run {certificate.run}",
-            f"{program.command('rehearse', '--check', certificate.run)} shows them",
-        )
-        found += [*named, rest] if more else named
-    return found
+        run = certificate.run
+        for missing_id in certificate.missing_ids:
+            discrepancies.append(Discrepancy("missing", missing_id, f"acknowledged in run {run}, not stored"))
+        if unnamed := certificate.missing - len(certificate.missing_ids):
+            command = program.command("rehearse", "--check", run)
+            discrepancies.append(Discrepancy("missing", f"{unnamed} more of run {run}", f"{command} shows them"))
+    return discrepancies

@@ -52,12 +52,13 @@ class Report:
     def verdict(self) -> Verdict:
         """The verdict of "every acknowledged event is stored, waits in a spool, or was given up"."""
         is_any_unread = any(problem.what == UNREAD_SPOOL for problem in self.problems)
-        open_kinds = (UNREAD_SPOOL, LEFT_BEHIND) if is_any_unread else ()
-        return Verdict(
-            (*self.compared, *([f"lost hosts only up to backup {self.backup}"] if self.backup else [])),
-            tuple(str(problem) for problem in self.problems if problem.what not in open_kinds),
-            (*(str(problem) for problem in self.problems if problem.what in open_kinds), *self.unknowns),
-        )
+        unproved_kinds = (UNREAD_SPOOL, LEFT_BEHIND) if is_any_unread else ()
+        compared = list(self.compared)
+        if self.backup:
+            compared.append(f"lost hosts only up to backup {self.backup}")
+        failures = [str(problem) for problem in self.problems if problem.what not in unproved_kinds]
+        unproved = [str(problem) for problem in self.problems if problem.what in unproved_kinds]
+        return Verdict(tuple(compared), tuple(failures), (*unproved, *self.unknowns))
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -69,11 +70,7 @@ class Report:
                 {"run": run.run, "acked": run.acked, "stored": run.stored, "missing": run.missing} for run in self.runs
             ],
             "sampled": list(self.sampled),
-            "problems": [
-                {"what": problem.what, "name": problem.name, "why": problem.why}
-                | ({"events": problem.events} if problem.events else {})
-                for problem in self.problems
-            ],
+            "problems": [_problem_json(problem) for problem in self.problems],
             "counted_only_by_redis": self.counted_only_by_redis,
             "verdict": self.verdict.to_json(),
             "notes": list(self.notes),
@@ -81,14 +78,12 @@ class Report:
 
     def totals(self) -> dict[str, int]:
         """Number of events by outcome, and of segments by state (each number in a range of lost segments counts)."""
-        counts = {
-            name: sum(getattr(account.row, name) for account in self.accounts) for name in (*_COUNT_FIELDS, "forgotten")
-        }
-        counts["read"] -= sum(account.row.probes for account in self.accounts)  # they belong to no show
-        states = {
-            state: sum(account.width for account in self.accounts if account.row.state == state) for state in _STATES
-        }
-        return {**counts, "waiting": sum(account.waiting for account in self.accounts), **states}
+        totals = {name: _sum_field(self.accounts, name) for name in (*_COUNT_FIELDS, "forgotten")}
+        totals["read"] -= sum(account.row.probes for account in self.accounts)  # they belong to no show
+        totals["waiting"] = sum(account.waiting for account in self.accounts)
+        for state in _STATES:
+            totals[state] = sum(account.width for account in self.accounts if account.row.state == state)
+        return totals
 
     def waiting(self) -> list[dict[str, Any]]:
         """For each collector: events in its spool that are not stored yet, and the age of the oldest one."""
@@ -97,8 +92,8 @@ class Report:
         spools = []
         for node, group in groupby(in_spools, attrgetter("node")):
             accounts = list(group)
-            oldest = min((account.oldest_ms for account in accounts if account.oldest_ms is not None), default=None)
-            age_s = 0.0 if oldest is None else round(max(0, now_ms - oldest) / 1000, 1)
+            oldest_ms = min((account.oldest_ms for account in accounts if account.oldest_ms is not None), default=None)
+            age_s = 0.0 if oldest_ms is None else round(max(0, now_ms - oldest_ms) / 1000, 1)
             spools.append({"node": node, "events": sum(account.waiting for account in accounts), "age_s": age_s})
         return spools
 
@@ -125,12 +120,12 @@ def text_lines(report: Report) -> Iterator[str]:
                 f"{spool['age_s']} s"
             )
     for run in report.runs:
-        found = f"{run.acked - run.missing:,} of {run.acked:,}"
+        share = f"{run.acked - run.missing:,} of {run.acked:,}"
         if run.run in report.sampled:
-            yield f"run {run.run}: {found} were found at its end, and {SALTS} drawn ones now; --every-id reads all"
+            yield f"run {run.run}: {share} were found at its end, and {SALTS} drawn ones now; --every-id reads all"
         else:
             events = "event is" if run.acked == 1 else "events are"
-            yield f"run {run.run}: {found} acknowledged {events} stored or a dead letter"
+            yield f"run {run.run}: {share} acknowledged {events} stored or a dead letter"
     yield f"compared: {'; '.join(report.verdict.compared)}"
     if not report.is_by_every_id:
         yield "not compared: each stored event, so a single deleted one shows only with --every-id"
@@ -141,9 +136,23 @@ def text_lines(report: Report) -> Iterator[str]:
         manual = page("repair/ledger.md")
         yield f"FAILED: {plural(len(report.problems), 'problem')}: see {manual} for what to do about each"
     else:
-        scope = f"as far as backup {report.backup} and the present spools show, " if report.backup else ""
-        scope += "apart from the accepted losses, " if report.has_accepted_losses else ""
+        scope = ""
+        if report.backup:
+            scope += f"as far as backup {report.backup} and the present spools show, "
+        if report.has_accepted_losses:
+            scope += "apart from the accepted losses, "
         yield report.verdict.sentence(f"{scope}no events are missing")
+
+
+def _sum_field(accounts: Sequence[Account], name: str) -> int:
+    return sum(getattr(account.row, name) for account in accounts)
+
+
+def _problem_json(problem: Discrepancy) -> dict[str, Any]:
+    fields: dict[str, Any] = {"what": problem.what, "name": problem.name, "why": problem.why}
+    if problem.events:
+        fields["events"] = problem.events
+    return fields
 
 
 def _segment_json(account: Account) -> dict[str, Any]:
@@ -151,7 +160,7 @@ def _segment_json(account: Account) -> dict[str, Any]:
     source, worker = account.segment.source.split("-")
     numbers = {"first": account.segment.number, "last": account.last}
     counts = {name: getattr(row, name) for name in _COUNT_FIELDS}
-    named = {
+    identity = {
         "segment": str(account.segment),
         "spool": source,
         "worker": worker,
@@ -159,25 +168,30 @@ def _segment_json(account: Account) -> dict[str, Any]:
         "state": row.state,
     }
     notes = {name: text for name, text in row.notes.items() if name not in (RANGES, POLLS)}
-    return {**named, **numbers, **counts, "waiting": account.waiting, **notes}
+    return {**identity, **numbers, **counts, "waiting": account.waiting, **notes}
 
 
 def _table_rows(accounts: Sequence[Account]) -> Iterator[tuple[str, ...]]:
     """A line for each segment. Consecutive completed segments of a worker share a line."""
 
-    def kind(numbered: tuple[int, Account]) -> tuple[object, ...]:
-        place, account = numbered
-        shared = account.row.state == DONE and not account.node
-        return (account.segment.source, place - account.segment.number) if shared else (place,)
+    def line_key(numbered: tuple[int, Account]) -> tuple[object, ...]:
+        index, account = numbered
+        if account.row.state == DONE and not account.node:
+            return account.segment.source, index - account.segment.number  # equal for consecutive numbers
+        return (index,)
 
-    if merged := [account for account in accounts if is_merged(account.segment)]:
-        sums = (f"{sum(getattr(account.row, name) for account in merged):,}" for name in _COUNT_FIELDS)
-        yield "earlier ones, merged", "", f"{sum(account.width for account in merged):,}", DONE, *sums, "", ""
-    for _, group in groupby(enumerate(account for account in accounts if not is_merged(account.segment)), kind):
-        several = [account for _, account in group]
-        first, last = several[0], several[-1]
+    merged = [account for account in accounts if is_merged(account.segment)]
+    if merged:
+        segments = sum(account.width for account in merged)
+        counts = [f"{_sum_field(merged, name):,}" for name in _COUNT_FIELDS]
+        yield "earlier ones, merged", "", f"{segments:,}", DONE, *counts, "", ""
+    unmerged = (account for account in accounts if not is_merged(account.segment))
+    for _, group in groupby(enumerate(unmerged), line_key):
+        in_line = [account for _, account in group]
+        first = in_line[0]
+        last_number = in_line[-1].last
         spool, worker = first.segment.source.split("-")
-        until = f"-{last.last}" if last.last > first.segment.number else ""
-        counts = [f"{sum(getattr(account.row, name) for account in several):,}" for name in _COUNT_FIELDS]
+        until = f"-{last_number}" if last_number > first.segment.number else ""
+        counts = [f"{_sum_field(in_line, name):,}" for name in _COUNT_FIELDS]
         waiting = f"{first.waiting:,}" if first.waiting else ""
         yield spool, worker, f"{first.segment.number}{until}", first.row.state, *counts, waiting, first.node

@@ -30,15 +30,15 @@ from primetime.storage.tables.segment_ranges import SegmentRanges
 from primetime.storage.tables.spool_records import SpoolRecord
 
 # Kinds of problems, besides the states LOST, CORRUPT and GATED. They are the values of `what` in JSON.
-LEFT_BEHIND, POSSIBLY_LOST, GONE_FROM_HBASE, UNCERTAIN_LOSS = "left behind", "possibly lost", "disappeared", "uncertain"
-BAD_POSITION, COUNT_GAP, UNREAD_SPOOL = "position", "not counted", "not looked at"
-LOSS_KINDS = (
-    LOST,
-    LEFT_BEHIND,
-    POSSIBLY_LOST,
-    GONE_FROM_HBASE,
-    UNCERTAIN_LOSS,
-)  # can be given up, like a corrupt segment
+LEFT_BEHIND = "left behind"
+POSSIBLY_LOST = "possibly lost"
+GONE_FROM_HBASE = "disappeared"
+UNCERTAIN_LOSS = "uncertain"
+BAD_POSITION = "position"
+COUNT_GAP = "not counted"
+UNREAD_SPOOL = "not looked at"
+# These can be given up, like a corrupt segment.
+LOSS_KINDS = (LOST, LEFT_BEHIND, POSSIBLY_LOST, GONE_FROM_HBASE, UNCERTAIN_LOSS)
 _NO_ROW = Row()
 
 
@@ -55,7 +55,8 @@ class Discrepancy:
 
     @classmethod
     def of_range(cls, what: str, first: SegmentId, last: int, why: str) -> Discrepancy:
-        return cls(what, f"{first} to {last}" if last > first.number else str(first), why, first, last)
+        name = f"{first} to {last}" if last > first.number else str(first)
+        return cls(what, name, why, first, last)
 
     def __str__(self) -> str:
         return f"{self.what}: {self.name}: {self.why}"
@@ -103,25 +104,35 @@ def reconcile_segments(
     `rows`: the complete ledger, read after `spools`. `elsewhere`: ULIDs of spools on hosts that were not surveyed.
     `counted` and `recorded`: source → its last segment according to Redis, and to the record of spools.
     """
-    seen = {SegmentId.parse(name): (spool.node, file) for spool in spools for name, file in spool.segments.items()}
-    last = {source: number for spool in spools for source, number in spool.last.items()}
+    files = {SegmentId.parse(name): (spool.node, file) for spool in spools for name, file in spool.segments.items()}
+    last_in_spool = {source: number for spool in spools for source, number in spool.last.items()}
     problems = [Discrepancy(UNREAD_SPOOL, spool.node, spool.trouble) for spool in spools if spool.trouble]
-    # A spool that was not read may still have the segments that only these witnesses know.
-    counted, recorded = ({}, {}) if problems else (counted or {}, recorded or {})
-    accounts, current = [], {*(segment.source for segment in (*rows, *seen)), *last, *recorded}
-    known, counted = _without_past_sources(rows, current, counted)
-    for segment in sorted({*rows, *seen}):
-        node, file = seen.get(segment, ("", None))
-        accounts.append(account := _account(segment, rows.get(segment, _NO_ROW), node, file))
-        if account.row.state != OPEN or segment.source[:ID_LENGTH] not in elsewhere:
-            problems += _problems(account, file, last)
+    counted = counted or {}
+    recorded = recorded or {}
+    if problems:  # a spool that was not read may still have the segments that only these witnesses know
+        counted = {}
+        recorded = {}
+    segments = sorted({*rows, *files})
+    current_sources = {segment.source for segment in segments} | {*last_in_spool, *recorded}
+    known, counted = _without_past_sources(rows, current_sources, counted)
+    accounts = []
+    for segment in segments:
+        node, file = files.get(segment, ("", None))
+        account = _account(segment, rows.get(segment, _NO_ROW), node, file)
+        accounts.append(account)
+        is_open_elsewhere = account.row.state == OPEN and segment.source[:ID_LENGTH] in elsewhere
+        if not is_open_elsewhere:
+            problems += _problems(account, file, last_in_spool)
         if not is_merged(segment):
             known.add(segment.source, segment.number, account.last)
-    sources = {*known.by_source, *last, *counted, *recorded}
+    sources = {*known.by_source, *last_in_spool, *counted, *recorded}
     for source in sorted(sources):
-        if source[:ID_LENGTH] not in elsewhere:
-            highest = last[source] if source in last else max(known.highest(source), counted.get(source, 0))
-            problems += _gaps(known, source, max(highest, recorded.get(source, 0)))
+        if source[:ID_LENGTH] in elsewhere:
+            continue
+        highest = last_in_spool.get(source)
+        if highest is None:
+            highest = max(known.highest(source), counted.get(source, 0))
+        problems += _gaps(known, source, max(highest, recorded.get(source, 0)))
     return Accounts(accounts, problems, sources)
 
 
@@ -129,16 +140,19 @@ def _without_past_sources(
     rows: Mapping[SegmentId, Row], current: set[str], counted: Mapping[str, int]
 ) -> tuple[SegmentRanges, dict[str, int]]:
     """The merged ranges and `counted`, without past sources that one range covers: most sources of an old cluster."""
-    kept = current | {word.partition(":")[0] for word in merged_words(rows) if ":1:" not in word}
-    kept.add(min(merged_words(rows), default="").partition(":")[0])
-    words, remaining = [], dict(counted)
-    for word in merged_words(rows):
-        source, _, last = word.partition(":1:")
-        if source not in kept and last.isdecimal() and counted.get(source, 0) <= int(last):
-            remaining.pop(source, None)
+    # A range has the form SOURCE:FIRST:LAST.
+    with_gaps = {text.partition(":")[0] for text in merged_words(rows) if ":1:" not in text}
+    oldest_source = min(merged_words(rows), default="").partition(":")[0]
+    kept_sources = {*current, *with_gaps, oldest_source}
+    kept_ranges = []
+    kept_counted = dict(counted)
+    for text in merged_words(rows):
+        source, _, last = text.partition(":1:")
+        if source not in kept_sources and last.isdecimal() and counted.get(source, 0) <= int(last):
+            kept_counted.pop(source, None)
         else:
-            words.append(word)
-    return SegmentRanges(words), remaining
+            kept_ranges.append(text)
+    return SegmentRanges(kept_ranges), kept_counted
 
 
 def _account(segment: SegmentId, row: Row, node: str, file: SurveyedSegment | None) -> Account:
@@ -147,70 +161,65 @@ def _account(segment: SegmentId, row: Row, node: str, file: SurveyedSegment | No
         return Account(segment, last, node, row)
     begun = [received_ms for received_ms, before in file.seconds if before <= row.read]
     later = [received_ms for received_ms, before in file.seconds if before > row.read]  # the clock may have gone back
-    return Account(segment, last, node, row, file.events - row.read, min(begun[-1:] + later, default=None))
+    oldest_ms = min(begun[-1:] + later, default=None)
+    return Account(segment, last, node, row, file.events - row.read, oldest_ms)
 
 
-def _problems(account: Account, file: SurveyedSegment | None, last: Mapping[str, int]) -> Iterator[Discrepancy]:
-    row, name = account.row, str(account.segment)
+def _problems(
+    account: Account, file: SurveyedSegment | None, last_in_spool: Mapping[str, int]
+) -> Iterator[Discrepancy]:
+    row = account.row
+    name = str(account.segment)
     is_removed = not file and not is_merged(account.segment)  # so its damaged row can only be given up
     if row.state == LOST:
         if ACCEPTED not in row.notes:
-            why = f"disappeared from the spool when {row.read} of its events were stored"
-            yield Discrepancy.of_range(LOST, account.segment, account.last, why)
+            reason = f"disappeared from the spool when {row.read} of its events were stored"
+            yield Discrepancy.of_range(LOST, account.segment, account.last, reason)
     elif row.state == CORRUPT:
-        at = f" at byte {row.notes['offset']}" if "offset" in row.notes else ""
-        why = f"{row.notes.get('reason', 'unreadable')}{at}; everything before it is stored"
+        at_offset = f" at byte {row.notes['offset']}" if "offset" in row.notes else ""
+        reason = f"{row.notes.get('reason', 'unreadable')}{at_offset}; everything before it is stored"
         if "unreadable" in row.notes and not is_removed:
-            yield Discrepancy(CORRUPT, name, why)
+            yield Discrepancy(CORRUPT, name, reason)
         elif not row.is_given_up:
-            yield Discrepancy.of_range(CORRUPT, account.segment, account.last, why)
+            yield Discrepancy.of_range(CORRUPT, account.segment, account.last, reason)
     elif row.state == GATED:
-        yield Discrepancy(
-            GATED,
-            name,
-            f"{plural(row.gated, 'event')} can neither be stored nor become dead letters, "
-            "because their limit is reached",
-        )
+        events = plural(row.gated, "event")
+        reason = f"{events} can neither be stored nor become dead letters, because their limit is reached"
+        yield Discrepancy(GATED, name, reason)
     elif row.state == OPEN and not file:
-        yield from _missing_file_problems(account, last)
-    if file and file.fault:
-        if row.state != CORRUPT:
-            yield Discrepancy(
-                CORRUPT, name, f"{file.fault.reason} at byte {file.fault.offset} of the file in the spool"
-            )
-    elif file and row.state != CORRUPT and (why := _position_error(row, file)):
-        yield Discrepancy(BAD_POSITION, name, why)
+        yield from _missing_file_problems(account, last_in_spool)
+    if file and row.state != CORRUPT:
+        if file.fault:
+            reason = f"{file.fault.reason} at byte {file.fault.offset} of the file in the spool"
+            yield Discrepancy(CORRUPT, name, reason)
+        elif reason := _position_error(row, file):
+            yield Discrepancy(BAD_POSITION, name, reason)
     if row.state != LOST and not (row.is_balanced or row.is_given_up):
-        why = f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
-        yield Discrepancy(BAD_POSITION, name, why, account.segment if is_removed else None, account.last)
+        reason = f"read {plural(row.read, 'event')}, stored {row.stored}, dead letters {row.dead}"
+        yield Discrepancy(BAD_POSITION, name, reason, account.segment if is_removed else None, account.last)
 
 
-def _missing_file_problems(account: Account, last: Mapping[str, int]) -> Iterator[Discrepancy]:
+def _missing_file_problems(account: Account, last_in_spool: Mapping[str, int]) -> Iterator[Discrepancy]:
     source, number = account.segment
-    if source not in last and RESTORED in account.row.notes:
-        why = (
+    if source not in last_in_spool and RESTORED in account.row.notes:
+        reason = (
             f"it was open during backup {account.row.notes[RESTORED]}, with {plural(account.row.read, 'event')} "
-            "stored, so later "
-            "ones may be lost: bring its host or volume back, or give them up with `ledger accept`"
+            "stored, so later ones may be lost: bring its host or volume back, or give them up with `ledger accept`"
         )
-        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
-    elif source not in last:
-        why = (
+        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, reason)
+    elif source not in last_in_spool:
+        reason = (
             f"{account.row.read} of its events are stored, but no collector has its spool: "
             "bring its host or volume back"
         )
-        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, why)
-    elif number <= last[source]:
-        yield Discrepancy.of_range(
-            LOST,
-            account.segment,
-            number,
-            f"disappeared from the spool when {plural(account.row.read, 'event was', 'events were')} stored",
-        )
+        yield Discrepancy.of_range(LEFT_BEHIND, account.segment, number, reason)
+    elif number <= last_in_spool[source]:
+        reason = f"disappeared from the spool when {plural(account.row.read, 'event was', 'events were')} stored"
+        yield Discrepancy.of_range(LOST, account.segment, number, reason)
 
 
 def _position_error(row: Row, file: SurveyedSegment) -> str:
-    """Why a position is impossible; empty if it is possible."""
+    """The reason why a position is impossible, or an empty string."""
     if "hbase" in file.misplaced:
         return (
             f"the ledger's position ({row.bytes} bytes, {plural(row.records, 'record')}, "
@@ -220,11 +229,13 @@ def _position_error(row: Row, file: SurveyedSegment) -> str:
         return "Redis' position does not match an event of the segment"
     if file.kind == "open":
         return ""  # an open segment still grows
-    recorded, actual = (row.records, row.read), (file.records, file.events)
-    if max(row.bytes - file.bytes, 0) or recorded > actual or (row.state == DONE and recorded != actual):
+    recorded = (row.records, row.read)
+    actual = (file.records, file.events)
+    is_beyond_end = row.bytes > file.bytes or recorded > actual
+    if is_beyond_end or (row.state == DONE and recorded != actual):
         return (
             f"the ledger has {plural(row.records, 'record')} and {plural(row.read, 'event')}, but the segment "
-            f"has {actual[0]} and {actual[1]}"
+            f"has {file.records} and {file.events}"
         )
     return ""
 

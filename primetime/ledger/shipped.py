@@ -18,7 +18,7 @@ from primetime.inventory import phones
 from primetime.inventory.model import Inventory
 from primetime.ledger import redis_progress, spool_survey
 from primetime.ledger.accounts import Survey, read_accounts
-from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Accounts
+from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Accounts, Discrepancy
 from primetime.ledger.spool_survey import SurveyedSegment, SurveyedSpool
 from primetime.storage.hbase import Hbase
 from primetime.storage.spool.directory import SegmentId
@@ -86,31 +86,44 @@ def check_shipped(
     A loss counts unless it is known to lie outside of that period. Redis is a further witness if it answers, and the
     only one of a lost spool on hosts of version 0.3.0. This does not show that HBase still has the events.
     """
-    table, counts = hbase.identity(), redis_progress.read(client)
+    table = hbase.identity()
+    counts = redis_progress.read(client)
     # A wrong position in Redis says nothing about HBase, so the hosts do not check it.
     accounts, spools = read_accounts(hbase, lambda positions: survey(positions | {"redis": {}}), counts)
     files = {name: file for spool in spools for name, file in spool.segments.items()}
     period = _Period(hbase, files, since_ms, until_ms)
-    waiting, lost = list(_reasons_to_wait(accounts, spools, until_ms, commit_ms)), list[str]()
+    waiting = list(_reasons_to_wait(accounts, spools, until_ms, commit_ms))
     waiting += [
         f"{account.node}: {account.segment} must be shipped again, because the table events was replaced"
         for account in accounts.segments
         if account.node and account.row.state in (OPEN, DONE) and not account.row.is_of(table)
     ]
+    lost = []
     is_any_unread = any(spool.trouble for spool in spools)
     for problem in accounts.problems:
-        segment = problem.segment or (SegmentId.parse(problem.name) if problem.name in files else None)
         if problem.what == UNREAD_SPOOL or (is_any_unread and problem.what == LEFT_BEHIND):
             waiting.append(str(problem))
-        elif problem.what != GATED and not (segment and period.excludes(segment, problem.last or segment.number)):
-            lost.append(f"{problem}{_CORRUPT_HINT if problem.what == CORRUPT and problem.segment else ''}")
-    witnesses = {"the ledger": True, "the record of spools": accounts.records, "Redis": client and not counts.error}
-    spools_read = plural(sum(not spool.trouble for spool in spools), "spool")
-    compared = f"{spools_read} with {', '.join(filter(witnesses.get, witnesses))}"
-    backlog = sum(_backlog(accounts, spool, until_ms) for spool in spools)
-    read = sum(account.row.read_by_show.get(show, 0) for account in accounts.segments)
-    sentences = (compared, *period.reservations(accounts)), tuple(lost), tuple(waiting)
-    return ShippingCheck(*sentences, backlog, read, table, accounts.segments, files, counts.totals)
+        elif problem.what != GATED and period.may_include(problem):
+            hint = _CORRUPT_HINT if problem.what == CORRUPT and problem.segment else ""
+            lost.append(f"{problem}{hint}")
+    witnesses = ["the ledger"]
+    if accounts.records:
+        witnesses.append("the record of spools")
+    if client and not counts.error:
+        witnesses.append("Redis")
+    spools_read = sum(not spool.trouble for spool in spools)
+    compared = f"{plural(spools_read, 'spool')} with {', '.join(witnesses)}"
+    return ShippingCheck(
+        compared=(compared, *period.reservations(accounts)),
+        lost=tuple(lost),
+        waiting=tuple(waiting),
+        backlog=sum(_backlog(accounts, spool, until_ms) for spool in spools),
+        read=sum(account.row.read_by_show.get(show, 0) for account in accounts.segments),
+        table=table,
+        accounts=accounts.segments,
+        files=files,
+        totals=counts.totals,
+    )
 
 
 def wait_for_backlog(hbase: Hbase, show: str, shipped: ShippingCheck, until: float) -> None:
@@ -118,7 +131,8 @@ def wait_for_backlog(hbase: Hbase, show: str, shipped: ShippingCheck, until: flo
 
     This proves nothing. It saves surveys, each of which reads all spools and slows the shippers down.
     """
-    totals, wanted = [shipped.read], shipped.read + shipped.backlog
+    totals = [shipped.read]
+    wanted = shipped.read + shipped.backlog
     while totals[-1] < wanted and totals.count(totals[-1]) < STALLED_AFTER_READS and time.monotonic() < until:
         pause(LEDGER_EVERY_S)
         totals.append(sum(events_read(hbase, show).values()))
@@ -132,7 +146,8 @@ def _backlog(accounts: Accounts, spool: SurveyedSpool, until_ms: int) -> int:
 def _reasons_to_wait(
     accounts: Accounts, spools: Sequence[SurveyedSpool], until_ms: int, commit_ms: int
 ) -> Iterator[str]:
-    yield from (f"{node}: its spool is in use, but the host is not in the topology" for node in accounts.elsewhere)
+    for node in accounts.elsewhere:
+        yield f"{node}: its spool is in use, but the host is not in the topology"
     for spool in spools:
         if events := _backlog(accounts, spool, until_ms):
             yield f"{spool.node}: {plural(events, 'event waits', 'events wait')} in its spool"
@@ -149,6 +164,15 @@ class _Period:
     since_ms: int
     until_ms: int
 
+    def may_include(self, problem: Discrepancy) -> bool:
+        """Whether a problem may concern events of the period. One that names no segment always may."""
+        segment = problem.segment
+        if not segment and problem.name in self.files:
+            segment = SegmentId.parse(problem.name)
+        if not segment:
+            return True
+        return not self.excludes(segment, problem.last or segment.number)
+
     def excludes(self, first: SegmentId, last: int) -> bool:
         """Whether these segments had ended before the period, or began after it."""
         if file := self.files.get(str(first)):
@@ -161,10 +185,11 @@ class _Period:
         if self._state_before_period(SegmentId(first.source, last + 1)):  # a worker writes one segment at a time
             return True
         state = self._state_before_period(first)
-        # Damage is judged after a segment's end, but a file that cannot be read may still have grown.
-        return state in (DONE, LOST) or (
-            state == CORRUPT and not self._cells(first).get("reason", ("",))[0].startswith("cannot")
-        )
+        if state == CORRUPT:
+            # Damage is judged after a segment's end, but a file that cannot be read may still have grown.
+            reason, _ = self._cells(first).get("reason", ("", 0))
+            return not reason.startswith("cannot")
+        return state in (DONE, LOST)
 
     def reservations(self, accounts: Accounts) -> Iterator[str]:
         """The losses that were given up, and a restore that may hide others."""

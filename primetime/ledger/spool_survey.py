@@ -95,25 +95,24 @@ def survey(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedS
             return SurveyedSpool(node, trouble=str(error))
 
     spools = in_parallel(read_spool, [node.name for node in inventory.topology.in_group("shipper")], AT_ONCE)
-    spools += [
-        SurveyedSpool(node, trouble=str(unshipped.problem(node))) for node in unshipped.hosts(inventory.topology)
-    ]
+    for node in unshipped.hosts(inventory.topology):
+        spools.append(SurveyedSpool(node, trouble=str(unshipped.problem(node))))
     return [spool for spool in spools if not (spool.trouble and spool.node in launching)]
 
 
 def survey_shippers(inventory: Inventory, positions: Mapping[str, Any]) -> list[SurveyedSpool]:
     """Like `survey`, for a comparison of two sinks. Neither has an event of a collector without a shipper."""
-    lone = unshipped.hosts(inventory.topology)
-    return [spool for spool in survey(inventory, positions) if spool.node not in lone]
+    without_shipper = unshipped.hosts(inventory.topology)
+    return [spool for spool in survey(inventory, positions) if spool.node not in without_shipper]
 
 
 @on_controller
 def awaiting_adoption(inventory: Inventory) -> list[SurveyedSpool]:
     """The volumes of lost members that are not shipped yet, as spools that cannot be read."""
     topology = inventory.topology
-    why = f"the spool of a lost member awaits its adoption: wait, or see {topology.command('spool', 'list')}"
+    reason = f"the spool of a lost member awaits its adoption: wait, or see {topology.command('spool', 'list')}"
     try:
-        return [SurveyedSpool(volume, trouble=why) for volume in locator_of(topology).unshipped_volumes()]
+        return [SurveyedSpool(volume, trouble=reason) for volume in locator_of(topology).unshipped_volumes()]
     except PrimetimeError as error:
         return [SurveyedSpool("a lost member's volume", trouble=f"the volumes cannot be listed: {error}")]
 
@@ -128,7 +127,8 @@ def _launching_members(inventory: Inventory) -> set[str]:
 @on_controller
 def pending(inventory: Inventory, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:
     """(digest, received_ms) of the events that Redis has yet to count after these positions. Raises PrimetimeError."""
-    for node in sorted({node.name for node in inventory.topology.in_group("shipper")} - _launching_members(inventory)):
+    shippers = {node.name for node in inventory.topology.in_group("shipper")}
+    for node in sorted(shippers - _launching_members(inventory)):
         for line in _run_survey(inventory, node, positions, "--pending").splitlines():
             identity, received_ms = line.split()
             yield bytes.fromhex(identity), int(received_ms)
@@ -146,8 +146,8 @@ def _run_survey(
     inventory: Inventory, node: str, positions: Mapping[str, Any], *options: str, is_launching: bool = False
 ) -> str:
     if node not in inventory.down and (local := inventory.processes(node)):
-        words = ("primetime.agents.shipper.spool_survey", "--config", SHIPPER_CONFIG, *options)
-        return local.run_module(*words, within_s=TIMEOUT_S, stdin=json.dumps(positions))
+        arguments = ("primetime.agents.shipper.spool_survey", "--config", SHIPPER_CONFIG, *options)
+        return local.run_module(*arguments, within_s=TIMEOUT_S, stdin=json.dumps(positions))
     within_s = LAUNCHING_TIMEOUT_S if is_launching else TIMEOUT_S
     return _run_on_node(inventory, node, " ".join([_SURVEY_COMMAND, *options]), json.dumps(positions), within_s)
 
@@ -155,15 +155,16 @@ def _run_survey(
 def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str, within_s: float) -> str:
     if node in inventory.down:
         raise HostsDown(inventory.topology, {node: inventory.down[node]}, "its spool cannot be read")
-    words = ssh.command(inventory.located[node].ssh_config, node, command)
+    argv = ssh.command(inventory.located[node].ssh_config, node, command)
     try:
-        done = subprocess.run(words, input=stdin, capture_output=True, text=True, timeout=stretch(within_s))
+        result = subprocess.run(argv, input=stdin, capture_output=True, text=True, timeout=stretch(within_s))
     except subprocess.TimeoutExpired as error:
         raise PrimetimeError(f"{node}: reading its spool took longer than {within_s} s") from error
-    if done.returncode:
-        output = done.stderr.strip().splitlines()
+    if result.returncode:
+        error_lines = result.stderr.strip().splitlines()
+        cause = error_lines[-1] if error_lines else f"exit {result.returncode}"
         raise PrimetimeError(
-            f"{node}: cannot read its spool ({output[-1] if output else f'exit {done.returncode}'})",
+            f"{node}: cannot read its spool ({cause})",
             hint=f"see {program.command('ssh', node)}; if its shipper is outdated, converge it",
         )
-    return done.stdout
+    return result.stdout

@@ -49,19 +49,20 @@ class Comparison:
 
     @property
     def problem(self) -> Discrepancy | None:
-        if gone := len(self.missing) // DIGEST_LENGTH + self.short:
-            why = (
+        gone = len(self.missing) // DIGEST_LENGTH + self.short
+        if gone:
+            reason = (
                 f"{plural(gone, 'stored event is', 'stored events are')} no longer in HBase, which has "
                 f"{self.events:,}: run `restore`, or without protect_data `snapshot restore`, or give them up with "
                 "`ledger accept`"
             )
-            return Discrepancy(GONE_FROM_HBASE, self.show, why, events=gone)
+            return Discrepancy(GONE_FROM_HBASE, self.show, reason, events=gone)
         if self.doubtful:
-            why = (
+            reason = (
                 f"HBase has {plural(self.doubtful, 'event')} fewer than the ledger. They may be repeats, but neither "
                 "digests nor Redis show it: `ledger accept` settles this"
             )
-            return Discrepancy(UNCERTAIN_LOSS, self.show, why, events=self.doubtful)
+            return Discrepancy(UNCERTAIN_LOSS, self.show, reason, events=self.doubtful)
         return None
 
 
@@ -69,8 +70,11 @@ class StoredEvents:
     """Compares shows with their digests and the ledger. `totals`: Redis' counts by show, read before `accounts`."""
 
     def __init__(self, hbase: Hbase, accounts: Sequence[Account], totals: Mapping[str, int]) -> None:
-        self._hbase, self._totals = hbase, totals
-        self.erased, self.notes, self._table = erasures.Erasures(), digests.read_notes(hbase), _NO_TABLE
+        self._hbase = hbase
+        self._totals = totals
+        self.erased = erasures.Erasures()
+        self.notes = digests.read_notes(hbase)
+        self._table = _NO_TABLE
         with evidence.if_table_exists(hbase, forgotten.TABLE):  # version 0.1.0 has none
             self.erased = erasures.read(hbase)
         with suppress(NoSuchTable):
@@ -78,12 +82,14 @@ class StoredEvents:
         self._waiting = sum(account.waiting for account in accounts)
         self._stored = defaultdict[str, Counter[str]](Counter)  # show → table → events
         self._finished = Counter[str]()  # only finished segments have digests
-        self._order: dict[str, int] = {}
-        for place, account in enumerate(sorted(accounts, key=lambda account: not is_merged(account.segment))):
+        self._order: dict[str, int] = {}  # show → the index of its last segment
+        merged_first = sorted(accounts, key=lambda account: not is_merged(account.segment))
+        for index, account in enumerate(merged_first):
             for show, events in account.row.stored_by_show.items():
                 self._stored[show][account.row.table] += events
-                self._finished[show] += events * (account.row.state == DONE)
-                self._order[show] = place
+                if account.row.state == DONE:
+                    self._finished[show] += events
+                self._order[show] = index
 
     @property
     def has_table(self) -> bool:
@@ -92,29 +98,30 @@ class StoredEvents:
     def counted_only_by_redis(self) -> int:
         """A lower bound of the events that Redis has counted, and that are neither stored nor waiting."""
         shows = {*self._totals, *self.notes} - self.erased.shows.keys()
-        return max(
-            0, sum(max(0, self._redis_total(show) - self._stored[show].total()) for show in shows) - self._waiting
-        )
+        not_stored = sum(max(0, self._redis_total(show) - self._stored[show].total()) for show in shows)
+        return max(0, not_stored - self._waiting)
 
     def check(self, only: str, every_id: bool, progress: Progress) -> list[Comparison]:
         """Compare the shows that need it: all, or `only` this one."""
         shows = [only] if only else sorted({*self._stored, *self.notes})
-        kept = [show for show in shows if show in self._order and show not in self.erased.shows]
-        latest, comparisons = sorted(kept, key=self._order.__getitem__)[-PROBED_SHOWS:], []
+        undeleted = [show for show in shows if show in self._order and show not in self.erased.shows]
+        latest = sorted(undeleted, key=self._order.__getitem__)[-PROBED_SHOWS:]
+        comparisons = []
         for show in shows:
-            is_due = self.notes[show].compared != self._tables_checksum(show)
-            if every_id or is_due or (show in latest and not any(self._keys(show))):
+            is_unchecked = self.notes[show].compared != self._tables_checksum(show)
+            is_due = every_id or is_unchecked
+            if is_due or (show in latest and not any(self._keys(show))):
                 progress(f"comparing the events of {show}")
                 comparison = self.compare(show, with_details=bool(only))
-                if every_id or is_due or not comparison.doubtful:
+                if is_due or not comparison.doubtful:
                     comparisons.append(comparison)
                     self.remember(comparison)
         return comparisons
 
     def remember(self, comparison: Comparison) -> None:
         """Record a result, so that later checks skip a complete show, and read a show with a loss again."""
-        show, problem = comparison.show, comparison.problem
-        value = -1 if problem else self._tables_checksum(show)
+        show = comparison.show
+        value = -1 if comparison.problem else self._tables_checksum(show)
         if value != self.notes[show].compared and not comparison.doubtful:
             with evidence.if_table_exists(self._hbase):
                 digests.write_notes(self._hbase, show, {"compared": value})
@@ -122,13 +129,17 @@ class StoredEvents:
     def _tables_checksum(self, show: str) -> int:
         """A checksum of the tables that have had the show's events. 0 if there was only the present one."""
         earlier = sorted({*self._stored[show], *self.notes[show].tables} - {"", self._table})
+        if not earlier:
+            return 0
         counts = [(table, self._stored[show][table]) for table in earlier]
-        return 1 + crc32(repr((self._table, counts)).encode()) if earlier else 0
+        return 1 + crc32(repr((self._table, counts)).encode())
 
     def compare(self, show: str, *, with_details: bool = False) -> Comparison:
         def read(client: Hbase, salt: int) -> Iterator[tuple[bytes, int, set[int]]]:
             cells = client.scan("events", *rows_of_show(salt, show), keys_only=True)
-            joined, copies, seconds = bytearray(), 0, set[int]()
+            joined = bytearray()
+            copies = 0
+            seconds = set[int]()
             for _, group in groupby(cells, itemgetter(0)):
                 _, names, _, times_ms = zip(*group, strict=True)
                 joined += b"".join([name[-DIGEST_LENGTH:].rjust(DIGEST_LENGTH) for name in names])
@@ -139,16 +150,22 @@ class StoredEvents:
             yield bytes(joined), copies, seconds
 
         # In this order: an event is stored before it is listed, and written off before it is deleted.
-        listed, present, all_copies, all_seconds = self.read_listed(show), Digests(), 0, set[int]()
-        for joined, copies, seconds in read_slices(self._hbase, read) if self.has_table else ():
-            present.add(joined)
-            all_copies += copies
-            all_seconds |= seconds
-        return replace(self.compare_with(show, listed, present), copies=all_copies, seconds=tuple(sorted(all_seconds)))
+        listed = self.read_listed(show)
+        present = Digests()
+        all_copies = 0
+        all_seconds = set[int]()
+        if self.has_table:
+            for joined, copies, seconds in read_slices(self._hbase, read):
+                present.add(joined)
+                all_copies += copies
+                all_seconds |= seconds
+        comparison = self.compare_with(show, listed, present)
+        return replace(comparison, copies=all_copies, seconds=tuple(sorted(all_seconds)))
 
     def read_listed(self, show: str) -> tuple[Digests, int]:
         """The digests of all events that were stored, and the part of the ledger's count that they cover."""
-        listed, covered = Digests(), self.notes[show].listed
+        listed = Digests()
+        covered = self.notes[show].listed
         for part, stored in digests.read(self._hbase, show, self.erased.shows.get(show, -1)):
             listed.add(part)
             covered += stored
@@ -156,43 +173,50 @@ class StoredEvents:
 
     def compare_with(self, show: str, expected: tuple[Digests, int], present: Digests) -> Comparison:
         """Compare the result of `read_listed` with that of a later scan of the whole show."""
-        (listed, covered), events = expected, len(present)
+        listed, covered = expected
+        events = len(present)
         present.add(digests.written_off(self._hbase, show))
         missing = listed.without(present)
         if show in self.erased.shows:  # the ledger's counts include the deleted events
             return Comparison(show, events, missing)
-        explained = len(present) + len(missing) // DIGEST_LENGTH + self.notes[show].given_up
+        missing_events = len(missing) // DIGEST_LENGTH
+        explained = len(present) + missing_events + self.notes[show].given_up
         shortfall = self._stored[show].total() - explained
         if shortfall <= 0 or (covered >= self._finished[show] and explained):
             return Comparison(show, events, missing)
-        return Comparison(
-            show,
-            events,
-            missing,
-            *self._classify_shortfall(show, events, len(missing) // DIGEST_LENGTH, shortfall),
-            self._stored[show].total(),
-        )
+        short, doubtful = self._classify_shortfall(show, events, missing_events, shortfall)
+        return Comparison(show, events, missing, short, doubtful, self._stored[show].total())
 
     def _classify_shortfall(self, show: str, events: int, missing: int, shortfall: int) -> tuple[int, int]:
         """Return (short, doubtful) for a show with events that have no digests. The ledger counts repeats too."""
-        stored, counted = self._stored[show], self._redis_total(show)
-        if (surplus := counted - self._waiting - events - missing - self.notes[show].accepted) > 0:
+        stored = self._stored[show]
+        counted = self._redis_total(show)
+        was_in_other_table = bool(self._tables_checksum(show))
+        only_in_redis = counted - self._waiting - events - missing - self.notes[show].accepted
+        if only_in_redis > 0:
             # Redis also counts a late repeat twice, so a loss needs a second sign.
-            return (min(surplus, shortfall), 0) if self._tables_checksum(show) or not events else (0, shortfall)
+            if was_in_other_table or not events:
+                return min(only_in_redis, shortfall), 0
+            return 0, shortfall
         if events and counted >= events:
             return 0, 0
-        # Earlier versions did not record which events `forget` has deleted, and 0.2.0 not even deleted shows.
-        may_be_erased = bool(self.erased.viewers.hashes or stored[""])
-        is_gone = events <= stored[self._table] if self._tables_checksum(show) else not (events or may_be_erased)
+        if was_in_other_table:
+            is_gone = events <= stored[self._table]
+        else:
+            # Earlier versions did not record which events `forget` has deleted, and 0.2.0 not even deleted shows.
+            may_be_erased = bool(self.erased.viewers.hashes or stored[""])
+            is_gone = not events and not may_be_erased
         return (shortfall, 0) if is_gone else (0, shortfall)
 
     def _redis_total(self, show: str) -> int:
         return self._totals.get(show, 0) + self.notes[show].uncounted
 
     def _keys(self, show: str) -> Iterator[bytes]:
-        for salt in range(SALTS if self.has_table else 0):
-            for cell in self._hbase.scan("events", *rows_of_show(salt, show), keys_only=True):
-                yield cell[1]
+        if not self.has_table:
+            return
+        for salt in range(SALTS):
+            for _, name, _, _ in self._hbase.scan("events", *rows_of_show(salt, show), keys_only=True):
+                yield name
 
 
 class Digests:
@@ -206,9 +230,10 @@ class Digests:
         return sum(map(len, self._parts))
 
     def add(self, joined: bytes | bytearray) -> None:
-        for at in range(0, len(joined), PARTITIONED_BYTES):
-            for part, more in zip(self._parts, loops.partition(joined[at : at + PARTITIONED_BYTES]), strict=True):
-                part.frombytes(more)
+        for start in range(0, len(joined), PARTITIONED_BYTES):
+            new_parts = loops.partition(joined[start : start + PARTITIONED_BYTES])
+            for part, new_part in zip(self._parts, new_parts, strict=True):
+                part.frombytes(new_part)
 
     def without(self, other: Digests) -> bytes:
         pairs = zip(self._parts, other._parts, strict=True)

@@ -14,21 +14,22 @@ from primetime.storage.spool.segment_stream import QUARTER_MS
 class PendingEvents:
     """Identities of events behind Redis' positions, and the quarter-hour of their first delivery: 12 bytes each."""
 
-    def __init__(self, found: Iterable[tuple[bytes, int]]) -> None:
-        identities, quarters = array("Q"), array("I")
-        for digest, received_ms in found:
+    def __init__(self, events: Iterable[tuple[bytes, int]]) -> None:
+        identities = array("Q")
+        quarters = array("I")
+        for digest, received_ms in events:
             identities.append(int.from_bytes(digest))
             quarters.append(received_ms // QUARTER_MS)
         order = sorted(range(len(identities)), key=identities.__getitem__)  # stable, so the first delivery stays first
-        self._identities = array("Q", (identities[place] for place in order))
-        self._quarters = array("I", (quarters[place] for place in order))
+        self._identities = array("Q", (identities[index] for index in order))
+        self._quarters = array("I", (quarters[index] for index in order))
 
     def quarter(self, digest: bytes) -> int | None:
-        """When the event was first received, as the number of a quarter of an hour; None if it is not pending."""
+        """The number of the quarter-hour in which the event was first received, or None if it is not pending."""
         identity = int.from_bytes(digest)
-        place = bisect_left(self._identities, identity)
-        found = place < len(self._identities) and self._identities[place] == identity
-        return self._quarters[place] if found else None
+        index = bisect_left(self._identities, identity)
+        is_pending = index < len(self._identities) and self._identities[index] == identity
+        return self._quarters[index] if is_pending else None
 
     def __contains__(self, digest: object) -> bool:
         return isinstance(digest, bytes) and self.quarter(digest) is not None

@@ -23,13 +23,16 @@ def find_absent(
     records: Mapping[str, SpoolRecord], spools: Sequence[SurveyedSpool], highest: Mapping[str, int]
 ) -> dict[str, SpoolRecord]:
     """Return the records of spools that may have unknown events. `highest`: source → its last known segment."""
-    seen = {name for spool in spools for name in (*spool.spools, *(source[:ID_LENGTH] for source in spool.last))}
-    absent = {name: record for name, record in records.items() if name not in seen}
-    resumed = {  # after their drain, without a new record
-        name
-        for source, number in highest.items()
-        if (name := source[:ID_LENGTH]) in absent and number > absent[name].last.get(source, 0)
-    }
+    on_hosts = set[str]()
+    for spool in spools:
+        on_hosts.update(spool.spools)
+        on_hosts.update(source[:ID_LENGTH] for source in spool.last)
+    absent = {name: record for name, record in records.items() if name not in on_hosts}
+    resumed = set[str]()  # after their drain, without a new record
+    for source, number in highest.items():
+        name = source[:ID_LENGTH]
+        if name in absent and number > absent[name].last.get(source, 0):
+            resumed.add(name)
     return {
         name: record
         for name, record in absent.items()
@@ -39,11 +42,13 @@ def find_absent(
 
 def changed_since(hbase: Hbase, records: Mapping[str, SpoolRecord]) -> dict[str, SpoolRecord]:
     """Wait for a heartbeat, and return the new records. A host may be new, on its way out, or not in the topology."""
-    now_ms, changed = time.time_ns() // 1_000_000, dict[str, SpoolRecord]()
+    now_ms = time.time_ns() // 1_000_000
+    changed = dict[str, SpoolRecord]()
 
     def have_all_answered() -> bool:
         for name in records.keys() - changed.keys():
-            if (record := spool_records.read(hbase, name)) != records[name]:
+            record = spool_records.read(hbase, name)
+            if record != records[name]:
                 changed[name] = record
         return all(name in changed or now_ms - record.at_ms > MAX_HEARTBEAT_AGE_MS for name, record in records.items())
 
@@ -52,10 +57,10 @@ def changed_since(hbase: Hbase, records: Mapping[str, SpoolRecord]) -> dict[str,
 
 
 def problem(name: str, record: SpoolRecord) -> Discrepancy:
-    seen = datetime.fromtimestamp(record.at_ms // 1000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
+    last_seen = datetime.fromtimestamp(record.at_ms // 1000, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
     waiting = f"about {plural(record.waiting, 'event')}" if record.waiting else "no events"
-    why = (
-        f"the spool of {record.node or 'an unknown host'} disappeared without a drain. At {seen} it had {waiting} "
+    reason = (
+        f"the spool of {record.node or 'an unknown host'} disappeared without a drain. At {last_seen} it had {waiting} "
         "to store, and it may have accepted more: bring its host or volume back, or give it up with `ledger accept`"
     )
-    return Discrepancy(POSSIBLY_LOST, name, why, events=record.waiting)
+    return Discrepancy(POSSIBLY_LOST, name, reason, events=record.waiting)

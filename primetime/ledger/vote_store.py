@@ -1,5 +1,6 @@
-"""Stores votes on disk, partitioned by a hash of the user, because they may not fit in memory. For 100 million users, a
-partition has 400,000 users and needs 150 MB.
+"""Stores votes on disk, partitioned by a hash of the user, because they may not fit in memory.
+
+For 100 million users, a partition has 400,000 users and needs 150 MB.
 """
 
 from __future__ import annotations

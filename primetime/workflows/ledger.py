@@ -18,7 +18,8 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of, translate_redis_errors
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
 from primetime.ledger import accepted_losses, check, dead_letters, spool_survey
-from primetime.ledger.reconcile import FENCE_TTL_S, Collectors, Reconciled, reconcile
+from primetime.ledger.fence import FENCE_TTL_S
+from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.report import Report
 from primetime.ledger.segment_status import UNCERTAIN_LOSS, Discrepancy
 from primetime.rehearsal import record

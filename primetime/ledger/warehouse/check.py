@@ -68,14 +68,9 @@ def check(postgres: Connection, connect: Callable[[], Hbase], show: str, progres
             break
     missing = _wait_for_missing(postgres, show, progress)
     missing_ids = _query_ids(postgres, show, _MISSING_SQL) if missing else []
-    stored, rows, odd = (
-        _query_number(postgres, query, show)
-        for query in (
-            "SELECT count(*) FROM in_hbase",
-            "SELECT count(*) FROM events WHERE show_id = %(show)s",
-            "SELECT count(*) FROM odd WHERE show_id = %(show)s",
-        )
-    )
+    stored = _query_number(postgres, "SELECT count(*) FROM in_hbase", show)
+    rows = _query_number(postgres, "SELECT count(*) FROM events WHERE show_id = %(show)s", show)
+    odd = _query_number(postgres, "SELECT count(*) FROM odd WHERE show_id = %(show)s", show)
     return Comparison(show, stored, rows, odd, missing, extra, missing_ids, extra_ids)
 
 
@@ -103,7 +98,8 @@ def _compare(
         postgres.execute("DROP TABLE IF EXISTS differing")
         postgres.execute(_DIFFERING_SQL, {"show": show})
         extra = _query_number(postgres, _sum_query(_EXTRA_SQL), show)
-        return extra, _query_ids(postgres, show, _EXTRA_SQL) if extra else []
+        extra_ids = _query_ids(postgres, show, _EXTRA_SQL) if extra else []
+        return extra, extra_ids
 
 
 def _ids_by_slice(connect: Callable[[], Hbase], show: str) -> Iterator[bytes]:
@@ -111,9 +107,9 @@ def _ids_by_slice(connect: Callable[[], Hbase], show: str) -> Iterator[bytes]:
     readers = [connect() for _ in range(READERS)]
     idle = readers.copy()
 
-    def read(slice_: int) -> bytes:
+    def read(salt: int) -> bytes:
         hbase = idle.pop()
-        start, stop = rows_of_show(slice_, show)
+        start, stop = rows_of_show(salt, show)
         names = without_copies(cell[1] for cell in hbase.scan("events", start, stop, keys_only=True))
         ids = b"".join(name[:ID_LENGTH] + b"\n" for name in names)
         idle.append(hbase)
@@ -134,8 +130,10 @@ def _wait_for_missing(postgres: Connection, show: str, progress: Callable[[str],
     while missing and time.monotonic() < until:
         progress(f"waiting for {plural(missing, 'event')} of {show}")
         pause(1)
-        if (now := _query_number(postgres, _sum_query(_MISSING_SQL), show)) < missing:
-            missing, until = now, deadline(STALL_TIMEOUT_S)
+        still_missing = _query_number(postgres, _sum_query(_MISSING_SQL), show)
+        if still_missing < missing:
+            missing = still_missing
+            until = deadline(STALL_TIMEOUT_S)
     return missing
 
 

@@ -69,23 +69,22 @@ def incomplete_shows(
         times = {show: _stored_ms(hbase, show) for show in in_ledger if is_kept.get(show, True)}
     stored = [Past(show, in_ledger[show], ms) for show, ms in sorted(times.items(), reverse=True) if ms is not None]
     ranked = rank(stored, calendar, datetime.now(UTC))
-    oldest_first, recent, places = [past.show for past in reversed(ranked)], [], 0
-    for past, takes_place in ranked.items():
-        if places < keep_shows or past.show in bare_names(calendar):
+    oldest_first = [past.show for past in reversed(ranked)]
+    recent = []
+    slots_used = 0
+    for past, takes_slot in ranked.items():
+        if slots_used < keep_shows or past.show in bare_names(calendar):
             recent.append(past.show)
-        places += takes_place
-    older = [show for show in oldest_first if show not in {*recent, *is_kept, *with_gaps}]
-    incomplete = [
-        show
-        for show in oldest_first
-        if show not in older
-        and (
-            show in with_gaps
-            or show not in is_kept
-            or _lacks_receipts(postgres, show)
-            or count_missing(postgres, connect, show, progress)
-        )
-    ]
+        slots_used += takes_slot
+    wanted = {*recent, *is_kept, *with_gaps}
+
+    def is_incomplete(show: str) -> bool:
+        if show in with_gaps or show not in is_kept:
+            return True
+        return _lacks_receipts(postgres, show) or bool(count_missing(postgres, connect, show, progress))
+
+    older = [show for show in oldest_first if show not in wanted]
+    incomplete = [show for show in oldest_first if show in wanted and is_incomplete(show)]
     return [*sorted(with_gaps - set(incomplete)), *incomplete], older
 
 
@@ -100,8 +99,8 @@ def _lacks_receipts(postgres: Connection, show: str) -> bool:
 
 def _stored_ms(hbase: Hbase, show: str) -> int | None:
     """Return the time of one of the show's cells, or None if it has none, for example because it was deleted."""
-    for slice_ in range(SALTS):
-        for *_, time_ms in hbase.scan("events", *rows_of_show(slice_, show), keys_only=True):
+    for salt in range(SALTS):
+        for *_, time_ms in hbase.scan("events", *rows_of_show(salt, show), keys_only=True):
             return time_ms
     return None
 
@@ -111,15 +110,19 @@ def close_gaps(postgres: Connection, hbase: Hbase) -> set[str]:
 
     A gap is filled when each of its shows was dropped, or rebuilt after the gap was noticed.
     """
-    ledger, lacking = Ledger(hbase), set()
+    ledger = Ledger(hbase)
+    lacking = set()
     for source, start, stop, noticed in postgres.execute("SELECT source, start, stop, noticed FROM gaps").fetchall():
-        first, last = POSITION.fullmatch(start or "1:0"), POSITION.fullmatch(stop)
-        assert first and last
-        numbers = int(first[1]), int(last[1]) - 1
-        rows = list(ledger.load(source, *numbers).values())
+        start_match = POSITION.fullmatch(start or "1:0")
+        stop_match = POSITION.fullmatch(stop)
+        assert start_match and stop_match
+        first = int(start_match[1])
+        last = int(stop_match[1]) - 1
+        rows = list(ledger.load(source, first, last).values())
         for key, row, _ in scan_rows(hbase, MERGED.encode()):  # these do not say which segment had which show
             ranges = merged_ranges({key: row}).by_source.get(source, ())
-            rows += [row] * any(low <= numbers[1] and numbers[0] <= high for low, high in ranges)
+            if any(low <= last and first <= high for low, high in ranges):
+                rows.append(row)
         shows = sorted({show for row in rows for show in row.read_by_show})
         unfilled = postgres.execute(
             "SELECT name FROM unnest(%s::text[]) AS name LEFT JOIN shows ON show_id = name "

@@ -78,7 +78,8 @@ def unsettled_shows(postgres: psycopg.Connection[Any]) -> list[str]:
 def _backlogs(inventory: Inventory) -> dict[str, Backlog]:
     nodes = [node.name for node in inventory.topology.in_group("shipper")]
     backlogs = dict.fromkeys(unshipped.hosts(inventory.topology), Backlog(None, None))
-    for node, endpoint in zip(nodes, inventory.every_endpoint("shipper", "metrics") if nodes else (), strict=True):
+    endpoints = inventory.every_endpoint("shipper", "metrics") if nodes else ()
+    for node, endpoint in zip(nodes, endpoints, strict=True):
         try:
             samples = prometheus_text.samples(*endpoint)
             backlogs[node] = Backlog(int(samples[_LAG_METRIC.format("events")]), samples[_LAG_METRIC.format("seconds")])

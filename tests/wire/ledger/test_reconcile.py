@@ -18,7 +18,8 @@ from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SALTS, qualifier, row_key, ulid
 from primetime.ledger import dead_letters
-from primetime.ledger.reconcile import FENCE_KEY, MAX_LISTED_DIFFERENCES, Collectors, Reconciled, reconcile
+from primetime.ledger.fence import FENCE_KEY
+from primetime.ledger.reconcile import MAX_LISTED_DIFFERENCES, Collectors, Reconciled, reconcile
 from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage import classify
 from primetime.storage.spool.directory import SegmentId, Spool

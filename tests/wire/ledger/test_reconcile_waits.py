@@ -11,7 +11,8 @@ import redis
 from primetime.core.errors import PrimetimeError
 from primetime.ledger import dead_letters
 from primetime.ledger import reconcile as reconciling
-from primetime.ledger.reconcile import FENCE_KEY, Collectors, Reconciled, reconcile
+from primetime.ledger.fence import FENCE_KEY
+from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.dead_letters import DeadLetter
@@ -114,7 +115,7 @@ def test_the_fence_is_renewed_again_after_a_failed_renewal(
     client: redis.Redis, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first renewal is after a second, and fails."""
-    monkeypatch.setattr(reconciling, "FENCE_TTL_S", 6)
+    monkeypatch.setattr("primetime.ledger.fence.FENCE_TTL_S", 6)
     renew, failures = client.expire, [redis.ConnectionError("for a moment")]
 
     def expire(key: str, seconds: int) -> Any:
