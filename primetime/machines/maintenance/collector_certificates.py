@@ -40,23 +40,24 @@ class Collector:
 
 
 def collectors(topology: Topology) -> list[Collector]:
-    """All that serve the certificate, also stopped ones. Empty if no host is up: new hosts get the stored one."""
+    """The hosts that serve the certificate, also stopped ones. Empty if none is up: new hosts get the stored one."""
     try:
         inventory = live(topology)
     except NoHostUp:
         return []
     ports = phones.tls_ports(topology)
 
-    def ask(server: tuple[str, str]) -> Collector:
+    def read_chain(server: tuple[str, str]) -> Collector:
         name, group = server
         port = ports[group]
-        if not (host := inventory.located.get(name)):
+        host = inventory.located.get(name)
+        if not host:
             return Collector(name, "", port, "", [], group)
-        return Collector(name, host.address, port, host.ssh_config, serving.served_chain(host.address, port), group)
+        chain = serving.served_chain(host.address, port)
+        return Collector(name, host.address, port, host.ssh_config, chain, group)
 
-    return in_parallel(
-        ask, [(node.name, group) for group in ports for node in inventory.topology.in_group(group)], AT_ONCE
-    )
+    servers = [(node.name, group) for group in ports for node in inventory.topology.in_group(group)]
+    return in_parallel(read_chain, servers, AT_ONCE)
 
 
 def install(targets: list[Collector], bundle: Bundle, set_up_https: SetUp, progress: Progress) -> dict[str, str]:
@@ -64,7 +65,8 @@ def install(targets: list[Collector], bundle: Bundle, set_up_https: SetUp, progr
     failures = {}
     for collector in targets:
         progress(collector.name)
-        if error := _copy(collector, bundle, set_up_https) or _wait_until_served(collector, bundle):
+        error = _copy(collector, bundle, set_up_https) or _wait_until_served(collector, bundle)
+        if error:
             failures[collector.name] = error
     return failures
 
@@ -73,18 +75,20 @@ def _copy(collector: Collector, bundle: Bundle, set_up_https: SetUp) -> str | No
     """Write the file and reload the server, or converge a host that has no HTTPS yet. Return the error, if any."""
     if not collector.address:
         return "the host does not exist"
+    host = ssh.Host(collector.ssh_config, collector.name)
     try:
-        done = ssh.Host(collector.ssh_config, collector.name).attempt(
-            f"set +e; {serving.install_script(collector.group)}", RELOAD_S, bundle.text
-        )
+        result = host.attempt(f"set +e; {serving.install_script(collector.group)}", RELOAD_S, bundle.text)
     except ssh.TimedOut:
         return f"no answer in {RELOAD_S:.0f} s"
-    if done.returncode == serving.NOT_CONVERGED:
+    if result.returncode == serving.NOT_CONVERGED:
         return set_up_https(collector.name)
-    return ssh.failure(done) if done.returncode else None
+    return ssh.failure(result) if result.returncode else None
 
 
 def _wait_until_served(collector: Collector, bundle: Bundle) -> str | None:
-    if not wait_for(lambda: serving.served(collector.address, collector.port) == bundle.certificates[0], RELOAD_S, 0.2):
+    def is_served() -> bool:
+        return serving.served(collector.address, collector.port) == bundle.certificates[0]
+
+    if not wait_for(is_served, RELOAD_S, 0.2):
         return f"it does not serve the certificate {RELOAD_S:.0f} s after its reload"
     return None

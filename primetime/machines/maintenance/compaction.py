@@ -13,11 +13,12 @@ STEP_S = 60
 
 def compact(run: Callable[..., str], before_step: Callable[[], None], progress: Progress) -> int:
     """Compact all regions, and return their number. `before_step` raises an error if no more may begin."""
-    done = list[str]()
+    compacted = list[str]()
     while True:
         before_step()
-        output = run(str(STEP_S), *done)
-        done += [region for [region] in fields_of(output, "compacted")]
-        if not (left := fields_of(output, "left")):
-            return len(done)
-        progress(f"{len(done)} of {len(done) + len(left)} regions")
+        output = run(str(STEP_S), *compacted)
+        compacted += [region for [region] in fields_of(output, "compacted")]
+        remaining = fields_of(output, "left")
+        if not remaining:
+            return len(compacted)
+        progress(f"{len(compacted)} of {len(compacted) + len(remaining)} regions")

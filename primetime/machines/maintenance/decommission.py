@@ -29,10 +29,10 @@ HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
 def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: bool = False) -> None:
     """Remove these hosts, declared or not, one after the other.
 
-    UsageError, before any change, if the cluster needs one of them, or if one has a last copy and `purge` is not set.
+    Raises UsageError before any change if the cluster needs one of them, or if one has a last copy without `purge`.
     """
     existing = _require_removable(topology, _with_undeclared(topology, progress), names, purge)
-    for node in [node for node in existing.nodes if node.name in names]:
+    for node in _named(existing, names):
         _remove(topology, live(existing), node, names, progress)
         existing = replace(existing, nodes=tuple(other for other in existing.nodes if other != node))
 
@@ -48,21 +48,25 @@ def warn_of_refusal(topology: Topology, names: Sequence[str], purge: bool) -> No
 
 
 def _require_removable(declared: Topology, existing: Topology, names: Sequence[str], purge: bool) -> Topology:
-    """Return `existing` with the roles that work on these hosts. UsageError if one of them must stay."""
+    """Return `existing` with the roles that work on these hosts. Raises UsageError if one of them must stay."""
     existing.require_nodes(names)
-    _require_spare(declared, [node for node in existing.nodes if node.name in names])
+    _require_spare(declared, _named(existing, names))
     existing = _with_recorded_roles(existing, names)
     has_member = any(node.name in names for group in GROUPS for node in existing.in_group(group))
-    given_up = [node for node in existing.nodes if node.name in names or node not in declared.nodes]
-    never_started = changes.find_unstarted(existing, given_up)
+    unwanted = [node for node in existing.nodes if node.name in names or node not in declared.nodes]
+    never_started = changes.find_unstarted(existing, unwanted)
     existing = replace(existing, nodes=unstarted.left_out(existing.nodes, never_started))
-    _require_copies(existing, [node for node in existing.nodes if node.name in names], purge)
+    _require_copies(existing, _named(existing, names), purge)
     if not has_member:
         return existing
     present = member_record.present(live(existing))
     leaving_members.require_spare(declared, present, names, hosts.existing_states(declared), never_started)
     serving = leaving_members.as_serving(existing, present, names)
     return replace(serving, nodes=unstarted.left_out(serving.nodes, never_started))
+
+
+def _named(topology: Topology, names: Collection[str]) -> list[NodeSpec]:
+    return [node for node in topology.nodes if node.name in names]
 
 
 def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
@@ -78,18 +82,23 @@ def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
             driver.start_node(node)
         driver.ex_wait_for_ssh(stopped)
     records = changes.read_records(topology, names)
-    if silent := {name: SILENT for name in names if name not in records}:
+    silent = {name: SILENT for name in names if name not in records}
+    if silent:
         raise HostsDown(topology, silent, "its roles are unknown, and no host was removed")
-    extra = (NodeSpec(name, tuple(dict.fromkeys(("base", *records[name].roles))), 0) for name in names)
-    return replace(topology, nodes=(*topology.nodes, *extra))
+    undeclared = []
+    for name in names:
+        groups = tuple(dict.fromkeys(("base", *records[name].roles)))
+        undeclared.append(NodeSpec(name, groups, 0))
+    return replace(topology, nodes=(*topology.nodes, *undeclared))
 
 
 def _with_recorded_roles(topology: Topology, names: Collection[str]) -> Topology:
     """The topology in which these hosts also have the roles that were removed from the file, but not from them."""
     roles = {name: tuple(record.roles) for name, record in changes.read_records(topology, names).items()}
-    nodes = (
-        replace(node, groups=tuple(dict.fromkeys(node.groups + roles.get(node.name, ())))) for node in topology.nodes
-    )
+    nodes = []
+    for node in topology.nodes:
+        groups = tuple(dict.fromkeys(node.groups + roles.get(node.name, ())))
+        nodes.append(replace(node, groups=groups))
     return replace(topology, nodes=tuple(nodes))
 
 
@@ -102,9 +111,10 @@ def _remove(
     peers = replace(inventory, topology=peers_of(inventory.topology, node, leaving))
     peers.require(*peers.topology.all_groups())
     resume(inventory, node)
-    if trouble := health.await_health(peers, HEALTHY_S, progress, "hdfs_datanode" not in node.groups):
-        raise _refusal_of_degraded(declared, inventory, node, trouble)
-    if "hdfs_datanode" in node.groups:
+    has_datanode = "hdfs_datanode" in node.groups
+    if problem := health.await_health(peers, HEALTHY_S, progress, not has_datanode):
+        raise _refusal_of_degraded(declared, inventory, node, problem)
+    if has_datanode:
         datanodes.require_lists(inventory, node)
     progress(f"{node.name}: moving its services to other hosts")
     leaving_members.hand_over(inventory, node, leaving, progress)
@@ -112,44 +122,53 @@ def _remove(
     retire(inventory, node, progress)
     inventory.host(node.name).run("systemctl stop 'primetime-*.service'", STOPPED_S)
     driver = driver_for(inventory.topology)
-    driver.destroy_node(next(found for found in driver.list_nodes() if found.name == node.name))
-    if "hdfs_datanode" in node.groups:
+    machine = next(machine for machine in driver.list_nodes() if machine.name == node.name)
+    driver.destroy_node(machine)
+    if has_datanode:
         datanode_removal.end(inventory.topology)
 
 
-def _refusal_of_degraded(declared: Topology, inventory: Inventory, node: NodeSpec, trouble: str) -> PrimetimeError:
-    """While an undeclared host may have events, a converge is refused. So the advice must not be a plain converge."""
+def _refusal_of_degraded(declared: Topology, inventory: Inventory, node: NodeSpec, problem: str) -> PrimetimeError:
+    """The error for a degraded cluster. It advises no plain converge if an undeclared host may have events."""
     refused = f"{node.name} was not removed, because the cluster is degraded"
-    names = {each.name for each in declared.nodes}
-    undeclared = [each for each in inventory.topology.nodes if each.name not in names]
-    holding = [each.name for each in undeclared if changes.holds_events(each.groups)]
-    if not holding:
-        return PrimetimeError(f"{refused}: {trouble}", hint="repair this first")
-    edits = leaving_members.two_edits(declared, member_record.present(inventory), holding)
-    if isinstance(trouble, health.NeedsConverge):
-        service = trouble.partition(" (")[0]
+    declared_names = {other.name for other in declared.nodes}
+    undeclared = [other for other in inventory.topology.nodes if other.name not in declared_names]
+    with_events = [other.name for other in undeclared if changes.holds_events(other.groups)]
+    if not with_events:
+        return PrimetimeError(f"{refused}: {problem}", hint="repair this first")
+    edits = leaving_members.two_edits(declared, member_record.present(inventory), with_events)
+    if isinstance(problem, health.NeedsConverge):
+        service = problem.partition(" (")[0]
         return PrimetimeError(f"{refused}: {service}", hint="\n".join(["a converge must set it up first", *edits]))
     hint = "\n".join(["repair this first, if necessary with a converge", *edits])
-    return PrimetimeError(f"{refused}: {trouble}", hint=hint)
+    return PrimetimeError(f"{refused}: {problem}", hint=hint)
 
 
 def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:
-    """The roles that the topology declares must keep enough hosts."""
-    for group in dict.fromkeys(group for node in leaving for group in node.groups if group in settings_classes()):
-        cls, there = settings_classes()[group], declared.in_group(group)
-        left = len([node for node in there if node not in leaving])
-        if not cls.services or cls.watches == "base" or group == "base" or not there:
+    """Raise UsageError unless the roles that the topology declares keep enough hosts."""
+    classes = settings_classes()
+    groups = dict.fromkeys(group for node in leaving for group in node.groups)
+    for group in groups:
+        if group not in classes:
             continue
-        if cls.quorum and group not in GROUPS and (cls.data_dirs or left < len(there)):
+        cls = classes[group]
+        declared_hosts = declared.in_group(group)
+        if not cls.services or cls.watches == "base" or group == "base" or not declared_hosts:
+            continue
+        remaining = len([node for node in declared_hosts if node not in leaving])
+        loses_declared_host = remaining < len(declared_hosts)
+        if cls.quorum and group not in GROUPS and (cls.data_dirs or loses_declared_host):
             raise UsageError(f"{label(group)} needs a majority of its hosts: a host can be replaced, but not removed")
-        if left < min(cls.min_hosts, len(there)):
-            problem = f"{label(group)} would have {plural(left, 'host')} left, but needs {cls.min_hosts}"
-            raise UsageError(problem, hint=f"to accept that, first remove the host from {declared.given}" * bool(left))
+        if loses_declared_host and remaining < cls.min_hosts:
+            problem = f"{label(group)} would have {plural(remaining, 'host')} left, but needs {cls.min_hosts}"
+            hint = f"to accept that, first remove the host from {declared.given}" if remaining else ""
+            raise UsageError(problem, hint=hint)
 
 
 def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool) -> None:
-    """No data may be lost that the operator has not given up with `purge`. Stored events are never given up here."""
-    existing, hint = hosts.existing_states(topology), advice.deleting(topology, "add --purge to delete it")
+    """Raise UsageError if data would be lost without `purge`. Even `purge` gives up no stored events."""
+    existing = hosts.existing_states(topology)
+    hint = advice.deleting(topology, "add --purge to delete it")
     staying = [node.name for node in topology.nodes if node not in leaving and node.name in existing]
     records = changes.read_records(topology, [*staying, *(node.name for node in leaving)])
     for node in leaving:
@@ -159,7 +178,9 @@ def _require_copies(topology: Topology, leaving: Sequence[NodeSpec], purge: bool
                 raise UsageError(f"{node.name} has the last copy of stored events", hint="keep it in the topology")
             if not (has_copy or purge):
                 raise UsageError(f"{node.name} has the last copy of the data of {label(group)}", hint=hint)
-        removed = records[node.name].left if node.name in records else {}
-        left = [group for group in removed if not (group in GROUPS and topology.in_group(group))]
-        if not purge and (groups := [label(group) for group in left if refusals.holds_only_copy(group)]):
-            raise UsageError(f"{node.name} still has the data of the removed role {groups[0]}", hint=hint)
+        if purge or node.name not in records:
+            continue
+        for group in records[node.name].left:
+            was_handed_over = group in GROUPS and topology.in_group(group)
+            if refusals.holds_only_copy(group) and not was_handed_over:
+                raise UsageError(f"{node.name} still has the data of the removed role {label(group)}", hint=hint)

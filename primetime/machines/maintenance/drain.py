@@ -21,14 +21,16 @@ def drain(host: Host, settings: Mapping[str, Any], progress: Callable[[str], Non
 
     The spool is the one in the host's record, since the topology may already declare another folder or other roles.
     """
-    recorded = record.parse(host.run(f"set +e; {record.READ_COMMAND}"), host.name, (), settings)
-    if spool := recorded.spool:
-        if "shipper" not in recorded.roles and host.run(drains.stuck_segment(spool)):
-            hint = "give it the roles collector and shipper, converge, and try again"
-            raise PrimetimeError(f"{host.name} has events in its spool, and no shipper that could store them", hint)
-        progress(f"{host.name}: waiting until its spool is stored")
-        kept_s = float(value("shipper", "redis_keep_s", settings))
-        host.run(f"set +e; {drains.drain_spool(spool, kept_s)}", DRAINED_S + kept_s)
+    output = host.run(f"set +e; {record.READ_COMMAND}")
+    recorded = record.parse(output, host.name, (), settings)
+    if not recorded.spool:
+        return
+    if "shipper" not in recorded.roles and host.run(drains.stuck_segment(recorded.spool)):
+        hint = "give it the roles collector and shipper, converge, and try again"
+        raise PrimetimeError(f"{host.name} has events in its spool, and no shipper that could store them", hint)
+    progress(f"{host.name}: waiting until its spool is stored")
+    kept_s = float(value("shipper", "redis_keep_s", settings))
+    host.run(f"set +e; {drains.drain_spool(recorded.spool, kept_s)}", DRAINED_S + kept_s)
 
 
 def refuse_events(host: Host) -> None:

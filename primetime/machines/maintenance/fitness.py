@@ -11,8 +11,7 @@ from primetime.core.paths import program_beside
 from primetime.core.progress import Progress
 from primetime.core.waiting import scale_by_load, wait_while
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance.health import RETRY_S
-from primetime.rolespec.settings import settings_classes
+from primetime.machines.maintenance.health import RETRY_S, list_services
 from primetime.topology import NodeSpec
 
 STARTED_S = 60.0  # the host may have just booted
@@ -21,9 +20,8 @@ _CHECK = program_beside(__file__, "fitness.sh")
 
 
 def script(node: NodeSpec, paused: Collection[str]) -> str:
-    """Prints why the host needs a converge, or which services do not run besides the `paused` ones."""
-    classes = settings_classes()
-    services = {service for group in node.groups if group in classes for service in classes[group].services}
+    """A script that prints why the host needs a converge, or which services besides the `paused` ones do not run."""
+    services = set(list_services(node.groups))
     values = {
         "services": " ".join(sorted(services - {"ssh", *paused})),  # a server's owner may start sshd by a socket
         "titles": "\n".join(f"{release} {title(release)}" for release in DISTRIBUTIONS),
@@ -35,10 +33,12 @@ def script(node: NodeSpec, paused: Collection[str]) -> str:
 
 
 def require_fit(inventory: Inventory, node: NodeSpec, check: str, progress: Progress) -> None:
-    """NotAsDeclared if the script `check` prints a reason."""
-    host, command = inventory.host(node.name), inventory.topology.command
+    """Raise NotAsDeclared if the script `check` prints a reason."""
+    host = inventory.host(node.name)
+    command = inventory.topology.command
     progress(f"{node.name}: checking it")
-    if (problem := host.run(check)).startswith(_STOPPED):
+    problem = host.run(check)
+    if problem.startswith(_STOPPED):
         problem = wait_while(lambda: host.run(check), scale_by_load(STARTED_S), RETRY_S)
     if problem:
         raise NotAsDeclared(

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
@@ -23,7 +23,8 @@ from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
 
-RETRY_S, RESPONSE_S = 2.0, 5.0
+RETRY_S = 2.0
+RESPONSE_S = 5.0
 FETCH = (  # a login on a server may have proxy variables
     "import sys, urllib.request as r; direct = r.build_opener(r.ProxyHandler({})); "
     "[print(direct.open(url, timeout=%g).read().decode()) for url in sys.argv[1:]]"
@@ -44,7 +45,7 @@ class FewCopies(str):
 
 @dataclass(frozen=True)
 class Master:
-    """What a running HBase master reports."""
+    """The state that a running HBase master reports."""
 
     is_active: bool
     regionservers: int
@@ -54,46 +55,66 @@ class Master:
 def await_health(
     inventory: Inventory, within_s: float, progress: Progress = lambda _: None, needs_copies: bool = True
 ) -> str:
-    """Wait until there is no problem, and report each new one. Returns one that lasts, or remains after `within_s`."""
+    """Wait until there is no problem, and report each new one. Returns a lasting one, or the one after `within_s`."""
     reported = ""
     for _ in attempts(within_s, RETRY_S):
         problem = first_problem(inventory, needs_copies)
         if not problem or isinstance(problem, LastingProblem):
             break
         if problem != reported:
-            progress(f"waiting: {(reported := problem)}")
+            reported = problem
+            progress(f"waiting: {problem}")
     return problem
 
 
 def first_problem(inventory: Inventory, needs_copies: bool = True) -> str:
-    return next((each for each in find_problems(inventory) if needs_copies or not isinstance(each, FewCopies)), "")
+    """The first problem, or an empty string. Without `needs_copies`, it ignores blocks with too few copies."""
+    for problem in find_problems(inventory):
+        if needs_copies or not isinstance(problem, FewCopies):
+            return problem
+    return ""
 
 
 def find_problems(inventory: Inventory) -> Iterator[str]:
-    """Every problem found, as a sentence: stopped services first, then what HDFS, HBase and Redis report."""
+    """Yield every problem as a sentence: stopped services first, then the reports of HDFS, HBase and Redis."""
     for node in inventory.topology.nodes:
         yield from _check_services(inventory, node)
-    yield from _file_system(inventory)
+    yield from _check_hdfs(inventory)
     yield from _check_regions(inventory)
     yield from _check_replicas(inventory)
 
 
+def list_services(groups: Iterable[str]) -> list[str]:
+    """The services of these inventory groups, in their order."""
+    classes = settings_classes()
+    services: list[str] = []
+    for group in groups:
+        if group in classes:
+            services += classes[group].services
+    return services
+
+
 def read_bean(inventory: Inventory, node: NodeSpec, group: str, name: str) -> dict[str, Any]:
     """A JMX bean of a Hadoop daemon; empty if the daemon does not answer or has no such bean."""
-    return dict(
-        (json.loads(read_pages(inventory, node, group, f"jmx?qry={name}") or '{"beans": []}')["beans"] or [{}])[0]
-    )
+    text = read_pages(inventory, node, group, f"jmx?qry={name}")
+    if not text:
+        return {}
+    beans = json.loads(text)["beans"]
+    return dict(beans[0]) if beans else {}
 
 
 def read_master_state(inventory: Inventory, node: NodeSpec) -> Master | None:
     """The state of the HBase master on a host, or None if it does not answer. In /jmx it may be ten seconds old."""
     names = ("server_num_region_servers", "assignment_manager_rit_count")
     text = read_pages(inventory, node, "hbase_master", *(f"prometheus?qry={name}" for name in names))
-    found = {name: re.search(rf"^{name}\{{(.*)\}} (\S+)$", text, re.MULTILINE) for name in names}
-    servers, regions = found.values()
+    servers, regions = (re.search(rf"^{name}\{{(.*)\}} (\S+)$", text, re.MULTILINE) for name in names)
     if not servers or not regions:
         return None
-    return Master('isactivemaster="true"' in servers[1], int(float(servers[2])), int(float(regions[2])))
+    return Master(
+        is_active='isactivemaster="true"' in servers[1],
+        regionservers=int(float(servers[2])),
+        in_transition=int(float(regions[2])),
+    )
 
 
 def read_pages(inventory: Inventory, node: NodeSpec, group: str, *pages: str) -> str:
@@ -101,9 +122,9 @@ def read_pages(inventory: Inventory, node: NodeSpec, group: str, *pages: str) ->
 
     The query runs on the daemon's host, because this machine may reach hosts only by SSH.
     """
-    where = inventory.located[node.name]
-    port = dict(inventory.every_endpoint(group, "http"))[where.address]
-    urls = [f"http://{where.address}:{port}/{page}" for page in pages]
+    address = inventory.located[node.name].address
+    port = dict(inventory.every_endpoint(group, "http"))[address]
+    urls = [f"http://{address}:{port}/{page}" for page in pages]
     try:
         return inventory.host(node.name).run(shlex.join(["python3", "-c", FETCH % stretch(RESPONSE_S), *urls]))
     except PrimetimeError:
@@ -111,16 +132,10 @@ def read_pages(inventory: Inventory, node: NodeSpec, group: str, *pages: str) ->
 
 
 def _check_services(inventory: Inventory, node: NodeSpec) -> Iterator[str]:
-    services = [
-        service
-        for group in node.groups
-        if group in settings_classes()
-        for service in settings_classes()[group].services
-        if service != "ssh"  # it answers, and a server's owner may start it by a socket
-    ]
+    # sshd answers this check, and a server's owner may start it by a socket.
+    services = [service for service in list_services(node.groups) if service != "ssh"]
     try:
-        ask = f"systemctl is-active {' '.join(services)} || true"
-        states = inventory.host(node.name).run(ask).split()
+        states = inventory.host(node.name).run(f"systemctl is-active {' '.join(services)} || true").split()
     except PrimetimeError as error:
         yield str(error)
         return
@@ -137,7 +152,8 @@ def _with_remedy(inventory: Inventory, node: NodeSpec, unit: str, problem: str) 
         lines = set(inventory.host(node.name).run(script).splitlines())
     except PrimetimeError:
         return problem
-    if node.name in inventory.members or not lines & {"running", "degraded"}:  # an instance installs units as it boots
+    has_booted = bool(lines & {"running", "degraded"})
+    if node.name in inventory.members or not has_booted:  # an instance installs units as it boots
         return problem
     if "LoadState=not-found" in lines:
         return NeedsConverge(f"{problem} (it is not installed: run {topology.command('converge')})")
@@ -150,7 +166,7 @@ def _with_remedy(inventory: Inventory, node: NodeSpec, unit: str, problem: str) 
     return problem
 
 
-def _file_system(inventory: Inventory) -> Iterator[str]:
+def _check_hdfs(inventory: Inventory) -> Iterator[str]:
     datanodes = len(inventory.topology.in_group("hdfs_datanode"))
     for node in inventory.topology.in_group("hdfs_namenode"):
         state = read_bean(inventory, node, "hdfs_namenode", "Hadoop:service=NameNode,name=FSNamesystemState")
@@ -172,17 +188,18 @@ def _file_system(inventory: Inventory) -> Iterator[str]:
 
 
 def _check_regions(inventory: Inventory) -> Iterator[str]:
-    masters, servers = (inventory.topology.in_group(group) for group in ("hbase_master", "hbase_regionserver"))
-    active = [found for node in masters if (found := read_master_state(inventory, node)) and found.is_active]
+    masters = inventory.topology.in_group("hbase_master")
+    servers = inventory.topology.in_group("hbase_regionserver")
+    states = [read_master_state(inventory, node) for node in masters]
+    active = [master for master in states if master and master.is_active]
     if masters and len(active) != 1:
         yield f"{len(active)} of {len(masters)} HBase masters are active"
-    for found in active:
-        if found.regionservers != len(servers):
-            yield f"HBase has {found.regionservers} of {plural(len(servers), 'RegionServer')}"
-        elif found.in_transition:
-            yield (
-                f"{plural(found.in_transition, 'region is', 'regions are')} in transition: no RegionServer serves them"
-            )
+    for master in active:
+        if master.regionservers != len(servers):
+            yield f"HBase has {master.regionservers} of {plural(len(servers), 'RegionServer')}"
+        elif master.in_transition:
+            regions_are = plural(master.in_transition, "region is", "regions are")
+            yield f"{regions_are} in transition: no RegionServer serves them"
 
 
 def _check_replicas(inventory: Inventory) -> Iterator[str]:

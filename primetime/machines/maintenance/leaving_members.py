@@ -22,21 +22,23 @@ def require_spare(
     existing: Collection[str],
     unstarted: Unstarted | None = None,
 ) -> None:
-    """UsageError unless enough of the members that the services know are among the other `existing` hosts.
+    """Raise UsageError unless enough of the members that the services know are among the other `existing` hosts.
 
     An `unstarted` member is no loss, and no help.
     """
-    for group in sorted(filter(declared.in_group, GROUPS), key=lambda group: group != NAMENODE):
+    unstarted = unstarted or {}
+    namenode_first = sorted(filter(declared.in_group, GROUPS), key=lambda group: group != NAMENODE)
+    for group in namenode_first:
         known = present.members.get(group, ())
-        names = [name for name in known if name in leaving]
-        if names and group == NAMENODE and len(declared.in_group(group)) < 2:
+        known_leaving = [name for name in known if name in leaving]
+        if known_leaving and group == NAMENODE and len(declared.in_group(group)) < 2:
             hint = "keep it in the topology, or declare two NameNodes and three hdfs/journalnode"
-            raise UsageError(f"stored events depend on {label(group)} of {names[0]}", hint=hint)
-        working = [name for name in known if group not in (unstarted or {}).get(name, ())]
-        lost = [name for name in names if name in working]
-        left = len([name for name in working if name in existing and name not in leaving])
-        if lost and len(known) - left > membership.spare(group, len(known)):
-            problem = f"{label(group)} would have only {left} of its {len(known)} hosts left"
+            raise UsageError(f"stored events depend on {label(group)} of {known_leaving[0]}", hint=hint)
+        working = [name for name in known if group not in unstarted.get(name, ())]
+        lost = [name for name in known_leaving if name in working]
+        remaining = len([name for name in working if name in existing and name not in leaving])
+        if lost and len(known) - remaining > membership.spare(group, len(known)):
+            problem = f"{label(group)} would have only {remaining} of its {len(known)} hosts left"
             raise UsageError(problem, hint=f"first {_keep_declared(declared, present, lost)}")
 
 
@@ -53,21 +55,30 @@ def as_serving(existing: Topology, present: Membership, leaving: Collection[str]
     """
     if not any(name in leaving for group in GROUPS for name in present.members.get(group, ())):
         return existing
-    nodes = tuple(
-        node for node in membership.arranged(existing, present).nodes if node.name in {*present.hosts, *leaving}
-    )
-    served = {group for node in nodes if node.name not in leaving for group in node.groups}
-    lost = {group for node in nodes if node.name in leaving for group in node.groups} - served
-    is_needed = any(node.name not in leaving for group in lost for node in existing.in_group(group))
-    return existing if is_needed else replace(existing, nodes=nodes)
+    serving_names = {*present.hosts, *leaving}
+    nodes = tuple(node for node in membership.arranged(existing, present).nodes if node.name in serving_names)
+    staying_groups = set[str]()
+    leaving_groups = set[str]()
+    for node in nodes:
+        if node.name in leaving:
+            leaving_groups.update(node.groups)
+        else:
+            staying_groups.update(node.groups)
+    lost_groups = leaving_groups - staying_groups
+    needs_successor = any(node.name not in leaving for group in lost_groups for node in existing.in_group(group))
+    return existing if needs_successor else replace(existing, nodes=nodes)
 
 
 def hand_over(inventory: Inventory, node: NodeSpec, leaving: Collection[str], progress: Progress) -> None:
-    """Wait until the members that are not `leaving` have all data of this host. Otherwise NotAsDeclared."""
-    for group in (group for group in GROUPS if group in node.groups):
+    """Wait until the members that are not `leaving` have all data of this host. Raises NotAsDeclared."""
+    for group in GROUPS:
+        if group not in node.groups:
+            continue
         others = [other.name for other in inventory.topology.in_group(group) if other.name not in leaving]
         known = member_record.present(inventory).members.get(group, ())
-        if staying := [name for name in others if name in known] or others:
+        known_others = [name for name in others if name in known]
+        staying = known_others or others
+        if staying:
             is_serving = node.name in known and node.name in (other.name for other in inventory.fixed)
             members.take_over(inventory, group, staying, [node.name] if is_serving else [], progress)
 
@@ -82,18 +93,20 @@ def plan_lines(
 
 def list_edits(declared: Topology, present: Membership, existing: Collection[str], unstarted: Unstarted) -> list[str]:
     """The operator's steps, if undeclared hosts should pass their members on before they are deleted."""
-    names = {node.name for node in declared.nodes}
+    declared_names = {node.name for node in declared.nodes}
     working = []
     for group in GROUPS:
         working += [name for name in present.members.get(group, ()) if group not in unstarted.get(name, ())]
     in_open_step = [name for group in GROUPS for name in present.leaving(group)]
-    leaving = [name for name in dict.fromkeys([*working, *in_open_step]) if name in existing and name not in names]
+    with_members = dict.fromkeys([*working, *in_open_step])
+    leaving = [name for name in with_members if name in existing and name not in declared_names]
     if not leaving:
         return []
     try:
         require_spare(declared, present, leaving, existing, unstarted)
     except UsageError as error:
-        if len(declared.in_group(NAMENODE)) == 1 and {*present.members.get(NAMENODE, ())} & {*leaving}:
+        loses_namenode = any(name in leaving for name in present.members.get(NAMENODE, ()))
+        if len(declared.in_group(NAMENODE)) == 1 and loses_namenode:
             return [f"warning: {error}"]  # no order of edits moves the only NameNode
     else:
         if set(in_open_step).isdisjoint(leaving) and not _has_successors(declared, present, leaving):
@@ -112,11 +125,11 @@ def two_edits(declared: Topology, present: Membership, leaving: Collection[str])
 
 def _has_successors(declared: Topology, present: Membership, leaving: Collection[str]) -> bool:
     """Whether new members wait, and the leaving hosts are whole groups, whose roles can be edited on their own."""
-    is_new = any(
+    has_new_members = any(
         node.name not in present.members.get(group, ()) for group in GROUPS for node in declared.in_group(group)
     )
-    groups = {node.name.rpartition("-")[0] for node in declared.nodes}
-    return is_new and all(name.rpartition("-")[0] not in groups for name in leaving)
+    declared_groups = {node.name.rpartition("-")[0] for node in declared.nodes}
+    return has_new_members and all(name.rpartition("-")[0] not in declared_groups for name in leaving)
 
 
 def _keep_declared(declared: Topology, present: Membership, names: Collection[str]) -> str:

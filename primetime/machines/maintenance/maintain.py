@@ -1,7 +1,7 @@
 """Begins and ends the maintenance of a host: other hosts take its work, and its alerts are silenced.
 
 The cluster's record, the silences and the host's own unit each end by their time. They are set before the hand-over, so
-that a command that is killed leaves nothing for good.
+that a command that is killed leaves nothing behind permanently.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def begin(inventory: Inventory, node: NodeSpec, seconds: float, progress: Progre
     """Put a host into maintenance for `seconds` after its hand-over, with the reason of `like`.
 
     Returns the window, and why its alerts are not silenced, if so. A host that is down has nothing to hand over.
-    NotAsDeclared if the cluster cannot spare the host. If the hand-over fails, the host takes its work back.
+    Raises NotAsDeclared if the cluster cannot spare the host. If the hand-over fails, the host takes its work back.
     """
     windows = maintenance.windows(inventory.topology)
     earlier = windows.get(node.name)
@@ -51,13 +51,15 @@ def begin(inventory: Inventory, node: NodeSpec, seconds: float, progress: Progre
         if earlier and earlier.paused and inventory.down[node.name] != MISSING:
             raise HostsDown(inventory.topology, inventory.down_among([node]), "its maintenance cannot be changed")
         return _hold(inventory, node, seconds, like)
-    away = {**{name: str(window) for name, window in windows.items()}, **inventory.down}
+    away = _reasons_for_absence(inventory, windows)
     require_spare(inventory, node, away)
     if overdue := _find_overdue(inventory, node, away):
         away |= overdue
         require_spare(inventory, node, away)
     groups = [group for group in node.groups if _is_replaceable(inventory, node, group, away)]
-    paused = {PAUSED[group] for group in groups if group in PAUSED} | set(earlier.paused if earlier else ())
+    paused = {PAUSED[group] for group in groups if group in PAUSED}
+    if earlier:
+        paused.update(earlier.paused)
     like = replace(like, paused=tuple(sorted(paused)))
     try:
         _hold(inventory, node, seconds + HAND_OVER_S, like)
@@ -66,15 +68,16 @@ def begin(inventory: Inventory, node: NodeSpec, seconds: float, progress: Progre
     except BaseException:
         with suppress(PrimetimeError):  # then it ends by its time
             if earlier:
-                _hold(inventory, node, max(1.0, earlier.until_s - time.time()), replace(earlier, paused=like.paused))
+                remaining_s = max(1.0, earlier.until_s - time.time())
+                _hold(inventory, node, remaining_s, replace(earlier, paused=like.paused))
             else:
                 end(inventory, node, progress)
         raise
 
 
 def pause_again(inventory: Inventory, node: NodeSpec, window: Window, progress: Progress) -> None:
-    """Stop the paused services that a converge has started, unless the cluster needs them by now: NotAsDeclared."""
-    away = {**{name: str(other) for name, other in maintenance.windows(inventory.topology).items()}, **inventory.down}
+    """Stop the paused services that a converge has started. Raises NotAsDeclared if the cluster needs them by now."""
+    away = _reasons_for_absence(inventory, maintenance.windows(inventory.topology))
     require_spare(inventory, node, away)
     try:
         _hold(inventory, node, window.until_s - time.time() + HAND_OVER_S, window)  # a new installation lacks the unit
@@ -87,7 +90,7 @@ def pause_again(inventory: Inventory, node: NodeSpec, window: Window, progress: 
 def end(inventory: Inventory, node: NodeSpec, progress: Progress) -> str:
     """Start the host's paused services, and end its maintenance. Returns why its silences last longer, if so.
 
-    HostsDown if the host has paused services and is down: it would stop them again when it starts.
+    Raises HostsDown if the host has paused services and is down, because it would stop them again when it starts.
     """
     window = maintenance.windows(inventory.topology).get(node.name)
     down = inventory.down_among([node])
@@ -110,12 +113,13 @@ def hand_over_all(inventory: Inventory, node: NodeSpec, progress: Progress) -> N
 
 
 def require_spare(inventory: Inventory, node: NodeSpec, away: Mapping[str, str]) -> None:
-    """NotAsDeclared if a role with several hosts needs this one, because others are `away` (name → why)."""
+    """Raise NotAsDeclared if a role with several hosts needs this one, because others are `away` (name → reason)."""
     for group in _roles(node):
         hosts = inventory.topology.in_group(group)
         missing = [host.name for host in hosts if host != node and host.name in away]
         needed = len(hosts) // 2 + 1 if settings_classes()[group].quorum else 1
-        if missing and len(hosts) - len(missing) - 1 < needed:
+        remaining = len(hosts) - len(missing) - 1
+        if missing and remaining < needed:
             states = ", ".join(f"{name} {away[name]}" for name in missing)
             raise NotAsDeclared(
                 f"{label(group)} needs {node.name}, because {states}", hint=f"bring {', '.join(missing)} back first"
@@ -127,12 +131,18 @@ def sole_roles(inventory: Inventory, node: NodeSpec) -> list[str]:
     return [label(group) for group in _roles(node) if not _is_replaceable(inventory, node, group, ())]
 
 
+def _reasons_for_absence(inventory: Inventory, windows: Mapping[str, Window]) -> dict[str, str]:
+    """The state of each host that is in maintenance or down."""
+    in_maintenance = {name: str(window) for name, window in windows.items()}
+    return {**in_maintenance, **inventory.down}
+
+
 def _find_overdue(inventory: Inventory, node: NodeSpec, away: Collection[str]) -> dict[str, str]:
     """The hosts that would take this one's work, but are still paused although their record has expired."""
     shared = {group for group in node.groups if group in PAUSED and _is_replaceable(inventory, node, group, away)}
     peers = [peer for peer in inventory.fixed if peer != node and peer.name not in away and shared & set(peer.groups)]
     reasons = in_parallel(lambda peer: _run(inventory, peer, pause.CHECK), peers)
-    return {peer.name: f"is out of service ({why})" for peer, why in zip(peers, reasons, strict=True) if why}
+    return {peer.name: f"is out of service ({reason})" for peer, reason in zip(peers, reasons, strict=True) if reason}
 
 
 def _roles(node: NodeSpec) -> list[str]:
@@ -155,6 +165,7 @@ def _is_replaceable(inventory: Inventory, node: NodeSpec, group: str, away: Coll
 def _hold(
     inventory: Inventory, node: NodeSpec, seconds: float, like: Window, is_checked: bool = True
 ) -> tuple[Window, str]:
+    """Record a window of `seconds`, let the host's unit end it, and silence the alerts. Returns what `begin` does."""
     window = replace(like, until_s=time.time() + seconds)
     maintenance.record(inventory.topology, node.name, window)
     if window.paused:
@@ -169,9 +180,8 @@ def _hand_over(
 ) -> None:
     """Move the work of these inventory groups to other hosts, and stop the services that would take it back."""
     run = partial(_run, inventory, node)
-    running = [
-        group for group in groups if group in PAUSED and run(f"systemctl is-active {PAUSED[group]} || true") == "active"
-    ]
+    pausing = [group for group in groups if group in PAUSED]
+    running = [group for group in pausing if run(f"systemctl is-active {PAUSED[group]} || true") == "active"]
     progress(f"{node.name}: moving its work to other hosts")
     moving = tuple(group for group in groups if group in running or group not in PAUSED)
     handover.hand_over(inventory, replace(node, groups=moving), is_repeated)
@@ -185,8 +195,9 @@ def _hand_over(
             raise PrimetimeError(f"{node.name}: its spool was not stored", hint=f"see {logs}") from error
     if "redis" in running:
         _await_redis(inventory, node, or_replica=True)
-    if services := [PAUSED[group] for group in groups if group in PAUSED]:
-        run(f"systemctl stop {' '.join(services)}")  # Redis waits for its replicas before it ends
+    if pausing:
+        services = " ".join(PAUSED[group] for group in pausing)
+        run(f"systemctl stop {services}")  # Redis waits for its replicas before it ends
     if "redis" in running:
         _await_redis(inventory, node, or_replica=False)
 
@@ -197,7 +208,7 @@ def _await_redis(inventory: Inventory, node: NodeSpec, *, or_replica: bool) -> N
 
     from primetime.inventory.redis_client import client_of
 
-    def problem() -> str:
+    def find_problem() -> str:
         client: Any = client_of(inventory, timeout_s=5)
         try:
             with closing(client):
@@ -206,12 +217,13 @@ def _await_redis(inventory: Inventory, node: NodeSpec, *, or_replica: bool) -> N
                 replicas = [value for value in client.info("replication").values() if isinstance(value, dict)]
         except redis.RedisError as error:
             return str(error)
-        has_copy = any(replica["state"] == "online" for replica in replicas)
-        return "" if has_copy and or_replica else "it is still the primary" if has_copy else "no replica has a copy"
+        if not any(replica["state"] == "online" for replica in replicas):
+            return "no replica has a copy"
+        return "" if or_replica else "it is still the primary"
 
-    if remaining := wait_while(problem, scale_by_load(FAILOVER_S)):
+    if last_problem := wait_while(find_problem, scale_by_load(FAILOVER_S)):
         verify = inventory.topology.command("verify", "--role", "redis")
-        raise PrimetimeError(f"{node.name}: no other Redis takes over ({remaining})", hint=f"see {verify}")
+        raise PrimetimeError(f"{node.name}: no other Redis takes over ({last_problem})", hint=f"see {verify}")
 
 
 def _run(inventory: Inventory, node: NodeSpec, script: str) -> str:

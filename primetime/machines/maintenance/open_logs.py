@@ -11,9 +11,8 @@ def find_unsafe_log(inventory: Inventory, namenode: NodeSpec) -> str:
     [(address, http_port)] = inventory.endpoints_on([namenode], "hdfs_namenode", "http")
     [(_, fsck_port)] = inventory.endpoints_on([namenode], "hdfs_namenode", "fsck")
     try:
-        result = inventory.host(namenode.name).attempt(
-            block_copies.check_command("logs", address, http_port, fsck_port)
-        )
+        command = block_copies.check_command("logs", address, http_port, fsck_port)
+        result = inventory.host(namenode.name).attempt(command)
     except PrimetimeError as error:
         return error.message
     return result.stderr.decode(errors="replace").strip() if result.returncode == block_copies.TOO_FEW else ""

@@ -54,7 +54,7 @@ def skipped(topology: Topology) -> dict[str, Window]:
 
 
 def require_possible(inventory: Inventory, work: Mapping[str, Pending]) -> None:
-    """NotAsDeclared if one of the hosts must not be patched."""
+    """Raise NotAsDeclared if one of the hosts must not be patched."""
     away = {name: str(window) for name, window in skipped(inventory.topology).items()}
     for node in due(inventory.topology, work):
         updates.require_same_majors(inventory, node, work[node.name])
@@ -66,25 +66,33 @@ def patch(
 ) -> Iterator[tuple[str, str]]:
     """Patch the hosts that are due, and yield each with the reason of its reboot, which is empty if there was none.
 
-    `may_go_on` raises if no further host must be begun. PrimetimeError at the first host that does not recover.
+    `may_go_on` raises an error if no further host must be begun. Raises PrimetimeError at the first host that does not
+    recover.
     """
     topology = inventory.topology
-    left, stopped = due(topology, work), _stopped_hosts(topology)
-    while left:
+    remaining = due(topology, work)
+    stopped = _stopped_hosts(topology)
+
+    def rank(node: NodeSpec) -> tuple[bool, int]:
+        return node.name not in stopped, len(handover.find_leaders(inventory, node))
+
+    while remaining:
         may_go_on()
-        node = min(left, key=lambda host: (host.name not in stopped, len(handover.find_leaders(inventory, host))))
+        node = min(remaining, key=rank)
         try:
             reason = _patch_one(inventory, node, work[node.name], security, progress)
         except PrimetimeError as error:
-            again = topology.command("patch", "--yes", *(["--security"] if security else []))
+            options = ["--security"] if security else []
+            again = topology.command("patch", "--yes", *options)
             hint = f"{error}; no further host was changed. Repair this, then continue with {again}"
             raise PrimetimeError(f"patch stopped at {node.name}", hint=hint) from None
-        left.remove(node)
+        remaining.remove(node)
         yield node.name, reason
 
 
 def _patch_one(inventory: Inventory, node: NodeSpec, work: Pending, security: bool, progress: Progress) -> str:
-    topology, stopped = inventory.topology, _stopped_hosts(inventory.topology)
+    topology = inventory.topology
+    stopped = _stopped_hosts(topology)
     # A host at which a patch stopped may be unhealthy, and the next update may be its repair.
     _require_health(inventory, {node.name} & stopped.keys(), progress)
     if node.name not in stopped:
@@ -101,10 +109,11 @@ def _patch_one(inventory: Inventory, node: NodeSpec, work: Pending, security: bo
         maintain.end(inventory, node, progress)
     _require_health(inventory, (), progress)
     progress(f"{node.name}: running its checks again")
-    known = stopped.pop(node.name)
+    failed_before = stopped.pop(node.name)
 
     def new_failures() -> list[str]:
-        return [f"{check} ({why})" for check, why in _failures(inventory, node).items() if check not in known]
+        failures = _failures(inventory, node)
+        return [f"{check} ({evidence})" for check, evidence in failures.items() if check not in failed_before]
 
     if failed := wait_while(new_failures, scale_by_load(CHECKED_S), health.RETRY_S):
         raise PrimetimeError(f"{plural(len(failed), 'check fails', 'checks fail')} since the update: {failed[0]}")
@@ -113,7 +122,7 @@ def _patch_one(inventory: Inventory, node: NodeSpec, work: Pending, security: bo
 
 
 def _upgrade(inventory: Inventory, node: NodeSpec, work: Pending, security: bool, progress: Progress) -> str:
-    """Install and reboot, in maintenance. That also ends after a failure, so that alerts fire."""
+    """Install and reboot, in maintenance. The maintenance also ends after a failure, so that alerts fire."""
     _, problem = maintain.begin(inventory, node, WINDOW_S, progress, Window(0, "patch", is_patch=True))
     if problem:
         notices.send(f"the alerts of {node.name} are not silenced: {problem}")
@@ -140,13 +149,18 @@ def _require_health(inventory: Inventory, ignored: Collection[str], progress: Pr
     topology = inventory.topology
     away = {*ignored, *skipped(topology)}
     nodes = [node for node in topology.nodes if node.name not in away]
-    if any(role(group) in STORE for node in topology.nodes if node.name in away for group in node.groups):
-        # the store is only healthy as a whole
-        nodes = [replace(node, groups=tuple(g for g in node.groups if role(g) not in STORE)) for node in nodes]
+    away_nodes = [node for node in topology.nodes if node.name in away]
+    away_groups = {group for node in away_nodes for group in node.groups}
+    if any(role(group) in STORE for group in away_groups):  # the store is only healthy as a whole
+        nodes = [_without_store(node) for node in nodes]
     progress("waiting until the cluster is healthy")
-    rest = replace(inventory, topology=replace(topology, nodes=tuple(nodes)))
-    if trouble := health.await_health(rest, scale_by_load(RECOVERY_TIMEOUT_S), progress):
-        raise PrimetimeError(trouble)
+    checked = replace(inventory, topology=replace(topology, nodes=tuple(nodes)))
+    if problem := health.await_health(checked, scale_by_load(RECOVERY_TIMEOUT_S), progress):
+        raise PrimetimeError(problem)
+
+
+def _without_store(node: NodeSpec) -> NodeSpec:
+    return replace(node, groups=tuple(group for group in node.groups if role(group) not in STORE))
 
 
 def _failures(inventory: Inventory, node: NodeSpec) -> dict[str, str]:

@@ -10,6 +10,7 @@ import math
 import shlex
 from collections.abc import Sequence
 
+from primetime.core.paths import program_beside
 from primetime.core.unit_files import unit_name
 
 UNIT = "primetime-maintenance.service"
@@ -37,25 +38,8 @@ RestartSec=1
 [Install]
 WantedBy=multi-user.target
 """
-_WAIT = """\
-touch {armed}
-while [ "$(date +%s)" -lt "$(cat {folder}/until)" ]; do sleep 1; done
-while reason=$(sh {folder}/check); [ -n "$reason" ]; do
-    [ "$reason" = "$logged" ] || echo "the maintenance has expired, but this host stays out of service: $reason"
-    logged=$reason
-    echo 'primetime_maintenance_overdue 1' >{metric}.new && mv {metric}.new {metric}
-    sleep {recheck_s}
-done
-exec sh {folder}/end
-"""
-_END = """\
-code=0
-systemctl start {units} || code=$?
-{afterwards}
-rm -rf {folder} {armed} {metric} {unit_file} /etc/systemd/system/multi-user.target.wants/{unit}
-systemctl daemon-reload
-exit $code
-"""
+_WAIT_SCRIPT = program_beside(__file__, "pause_wait.sh")
+_END_SCRIPT = program_beside(__file__, "pause_end.sh")
 # Ends the pause now. A host without one is left as it is.
 END = f"if [ -e {FOLDER}/end ]; then systemctl stop {UNIT} || true; sh {FOLDER}/end; fi"
 # Prints why a paused host is not fit. A host without a pause prints nothing.
@@ -63,20 +47,29 @@ CHECK = f"if [ -e {FOLDER}/check ]; then sh {FOLDER}/check; fi"
 
 
 def arm(services: Sequence[str], seconds: float, afterwards: str = "", check: str = "") -> str:
-    """Start `services` after `seconds`, then run `afterwards`. It replaces an earlier time, and stops nothing yet.
+    """A script that starts `services` after `seconds`, and then runs `afterwards`.
 
-    The start also waits for as long as the script `check` prints something.
+    It replaces an earlier time, and stops nothing yet. The start also waits while the script `check` prints something.
     """
-    values = {"folder": FOLDER, "armed": ARMED, "unit": UNIT, "unit_file": UNIT_FILE, "afterwards": afterwards}
-    values["units"] = " ".join(map(unit_name, services))
-    values |= {"metric": METRIC_FILE, "recheck_s": str(RECHECK_S), "check": check}
-    files = {f"{FOLDER}/check": "{check}", f"{FOLDER}/wait": _WAIT, f"{FOLDER}/end": _END, UNIT_FILE: _UNIT}
-    return "\n".join(
-        (
-            f"systemctl stop {UNIT} 2>/dev/null || true",
-            f"mkdir -p {FOLDER}; touch {ARMED}; rm -f {METRIC_FILE}",
-            f"echo $(($(date +%s) + {math.ceil(seconds)})) >{FOLDER}/until",
-            *(f"printf %s {shlex.quote(text.format(**values))} >{path}" for path, text in files.items()),
-            f"systemctl enable --quiet --now {UNIT}",
-        )
-    )
+    units = " ".join(map(unit_name, services))
+    shared = {"folder": FOLDER, "armed": ARMED, "metric_file": METRIC_FILE}
+    only_for_end = {"paused_units": units, "afterwards": afterwards, "unit": UNIT, "unit_file": UNIT_FILE}
+    files = {
+        f"{FOLDER}/check": check,
+        f"{FOLDER}/wait": _with_variables(_WAIT_SCRIPT, **shared, recheck_s=str(RECHECK_S)),
+        f"{FOLDER}/end": _with_variables(_END_SCRIPT, **shared, **only_for_end),
+        UNIT_FILE: _UNIT.format(units=units, folder=FOLDER, armed=ARMED),
+    }
+    commands = [
+        f"systemctl stop {UNIT} 2>/dev/null || true",
+        f"mkdir -p {FOLDER}; touch {ARMED}; rm -f {METRIC_FILE}",
+        f"echo $(($(date +%s) + {math.ceil(seconds)})) >{FOLDER}/until",
+        *(f"printf %s {shlex.quote(text)} >{path}" for path, text in files.items()),
+        f"systemctl enable --quiet --now {UNIT}",
+    ]
+    return "\n".join(commands)
+
+
+def _with_variables(script: str, **values: str) -> str:
+    variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in values.items())
+    return f"{variables}\n{script}"

@@ -19,15 +19,15 @@ def peers_of(topology: Topology, node: NodeSpec, leaving: Collection[str]) -> To
     A ZooKeeper, JournalNode or NameNode that leaves may be broken, because the others must prove to have its data.
     """
     classes = settings_classes()
-    services = {group for group, cls in classes.items() if cls.services and not cls.watches and group != "base"}
-    own = services.intersection(node.groups)
+    with_services = {group for group, cls in classes.items() if cls.services and not cls.watches and group != "base"}
+    own_groups = with_services.intersection(node.groups)
     store = {group for group in classes if role(group) in STORE}
-    if not own & store:
+    if not own_groups & store:
         store = set()
-    of_leaving = {group for group in store if group not in GROUPS and classes[group].watches not in GROUPS}
+    needed_on_leaving = {group for group in store if group not in GROUPS and classes[group].watches not in GROUPS}
     peers = []
     for other in topology.nodes:
-        needed = of_leaving if other.name in leaving else own | store
+        needed = needed_on_leaving if other.name in leaving else own_groups | store
         groups = tuple(group for group in other.groups if group in needed)
         if groups:
             peers.append(replace(other, groups=groups))

@@ -41,7 +41,7 @@ class Machines(Protocol):
     topology: Topology
 
     def inventory(self) -> Inventory:
-        """The live hosts. UsageError while one does not run yet."""
+        """The live hosts. Raises UsageError while one does not run yet."""
 
     def list_behind(self) -> Collection[str]:
         """The existing hosts that run an older release."""
@@ -52,7 +52,7 @@ class Machines(Protocol):
     def write_turn(self, node: NodeSpec, has_begun: bool) -> None: ...
 
     def prepare(self, inventory: Inventory, node: NodeSpec, roles: record.Record) -> None:
-        """Do what needs no outage. NotAsDeclared if the host has data that the new one would not get."""
+        """Do the steps that need no outage. Raises NotAsDeclared if the new host would not get all data."""
 
     def discard(self, node: NodeSpec) -> None:
         """Delete the system of a host whose services have stopped, and keep its data."""
@@ -63,20 +63,26 @@ class Machines(Protocol):
 
 def replace_all(machines: Machines, progress: Progress, before_host: Callable[[], None]) -> list[str]:
     """Return the replaced hosts, in order. `before_host` may raise PrimetimeError, to stop between two hosts."""
-    topology, release = machines.topology, distributions.release(machines.topology.image)
-    nodes, done = {node.name: node for node in topology.nodes}, []
-    if node := nodes.get(machines.read_turn()):
-        if node.name in machines.list_behind():
-            _take_back(machines, machines.inventory(), node)
+    topology = machines.topology
+    release = distributions.release(topology.image)
+    nodes = {node.name: node for node in topology.nodes}
+    replaced = []
+    if interrupted := nodes.get(machines.read_turn()):
+        if interrupted.name in machines.list_behind():
+            _take_back(machines, machines.inventory(), interrupted)
         else:
-            _finish(machines, node, "", progress)
-            done.append(node.name)
-    while left := [nodes[name] for name in machines.list_behind() if name not in done]:
-        if any("app" in node.groups for node in left) and app_release.lacks_build(topology, release):
+            _finish(machines, interrupted, "", progress)
+            replaced.append(interrupted.name)
+
+    def list_remaining() -> list[NodeSpec]:
+        return [nodes[name] for name in machines.list_behind() if name not in replaced]
+
+    while remaining := list_remaining():
+        if any("app" in node.groups for node in remaining) and app_release.lacks_build(topology, release):
             hint = f"run {topology.command('app', 'deploy')} first"
             raise NotAsDeclared(f"the app has no build for {release}, so no further host was replaced", hint=hint)
         inventory = _await_health(machines, progress, "no further host was replaced")
-        node = choose_next(inventory, left)
+        node = choose_next(inventory, remaining)
         machines.prepare(inventory, node, _read_roles(inventory, node))
         before_host()
         machines.write_turn(node, has_begun=True)
@@ -90,8 +96,8 @@ def replace_all(machines: Machines, progress: Progress, before_host: Callable[[]
                     _take_back(machines, inventory, node)
             raise
         _finish(machines, node, regions, progress)
-        done.append(node.name)
-    return done
+        replaced.append(node.name)
+    return replaced
 
 
 def choose_next(inventory: Inventory, nodes: Sequence[NodeSpec]) -> NodeSpec:
@@ -99,7 +105,8 @@ def choose_next(inventory: Inventory, nodes: Sequence[NodeSpec]) -> NodeSpec:
 
     def rank(node: NodeSpec) -> tuple[bool, bool, int]:
         has_redis = "redis" in node.groups and bool(inventory.topology.in_group("redis_sentinel"))
-        return has_redis, has_redis and _is_primary(inventory, node), len(handover.find_leaders(inventory, node))
+        is_primary = has_redis and _is_primary(inventory, node)
+        return has_redis, is_primary, len(handover.find_leaders(inventory, node))
 
     return min(nodes, key=rank)
 
@@ -108,8 +115,8 @@ def removed_with_data(roles: record.Record) -> list[str]:
     """The removed roles whose data may be the only copy. That of a project's role need not be in `data_dirs`."""
     return [
         group
-        for group, left in roles.left.items()
-        if refusals.holds_only_copy(group) or (left.data and not is_built_in(group))
+        for group, resources in roles.left.items()
+        if refusals.holds_only_copy(group) or (resources.data and not is_built_in(group))
     ]
 
 
@@ -119,7 +126,7 @@ def _is_primary(inventory: Inventory, node: NodeSpec) -> bool:
 
 
 def _read_roles(inventory: Inventory, node: NodeSpec) -> record.Record:
-    """The host's record. NotAsDeclared if it has an undeclared role, whose work and data nothing would move."""
+    """The host's record. Raises NotAsDeclared if it has an undeclared role, whose work and data nothing would move."""
     output = inventory.host(node.name).run(f"set +e; {record.READ_COMMAND}")
     roles = record.parse(output, node.name, node.groups, inventory.settings(node))
     if removed := refusals.removed_roles(node, roles):
@@ -137,7 +144,8 @@ def _retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> str:
     maintain.hand_over_all(inventory, node, progress)
     if services := _services(node):
         host.run(f"systemctl stop {services}", STOPPED_S)
-    if (spool := refusals.spool_of(inventory, node)) and host.run(drains.stuck_segment(spool)):
+    spool = refusals.spool_of(inventory, node)
+    if spool and host.run(drains.stuck_segment(spool)):
         hint = f"see {inventory.topology.command('ledger')}"
         raise PrimetimeError(f"{node.name} still has events in {spool}, so it was not replaced", hint=hint)
     if "warehouse" in node.groups:
@@ -157,7 +165,7 @@ def _take_back(machines: Machines, inventory: Inventory, node: NodeSpec) -> None
 
 
 def _finish(machines: Machines, node: NodeSpec, regions: str, progress: Progress) -> None:
-    """Without the list of `regions`, HBase's balancer gives the host some within minutes."""
+    """Set the new host up, and give it its `regions` back. Without them, HBase's balancer does so within minutes."""
     machines.complete(node)
     inventory = _await_health(machines, progress, f"{node.name} was replaced")
     if regions and "hbase_regionserver" in node.groups:
@@ -174,23 +182,33 @@ def _services(node: NodeSpec) -> str:
 
 
 def _await_health(machines: Machines, progress: Progress, state: str) -> Inventory:
-    """An old Redis does not count: after a failover to a new one, only its replacement repairs it."""
-    topology, behind, reported = machines.topology, machines.list_behind(), ""
+    """Wait until the cluster is healthy, and return its inventory.
+
+    An old Redis does not count, because after a failover to a new one only its replacement repairs it.
+    """
+    topology = machines.topology
+    behind = machines.list_behind()
+    reported = ""
 
     def without_old_redis(node: NodeSpec) -> NodeSpec:
-        return replace(node, groups=tuple(name for name in node.groups if name != "redis" or node.name not in behind))
+        if node.name not in behind:
+            return node
+        return replace(node, groups=tuple(group for group in node.groups if group != "redis"))
 
     for _ in attempts(HEALTHY_S, health.RETRY_S):
         try:
             inventory = machines.inventory()
             checked = replace(inventory.topology, nodes=tuple(map(without_old_redis, inventory.topology.nodes)))
-            if not (problem := next(health.find_problems(replace(inventory, topology=checked)), "")):
+            problems = health.find_problems(replace(inventory, topology=checked))
+            problem = next(problems, "")
+            if not problem:
                 return inventory
         except UsageError as error:
             problem = str(error)
         if isinstance(problem, health.LastingProblem):
             break
         if problem != reported:
-            progress(f"waiting: {(reported := problem)}")
+            reported = problem
+            progress(f"waiting: {problem}")
     hint = f"repair that, see {topology.command('verify')}, and go on with {topology.command('up', '--yes')}"
     raise PrimetimeError(f"{state}, and the cluster is degraded: {problem}", hint=hint)

@@ -10,9 +10,8 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.progress import Progress
 from primetime.inventory import datanode_removal
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import datanodes, silences, snapshots
+from primetime.machines.maintenance import datanodes, health, silences, snapshots
 from primetime.machines.maintenance.drain import drain
-from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec
 
 FORGOTTEN_S = 120.0
@@ -34,13 +33,15 @@ def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
 
     With a DataNode this opens a step, which the caller ends in `datanode_removal` when the host is deleted.
     """
-    host, has_blocks = inventory.host(node.name), "hdfs_datanode" in node.groups
+    host = inventory.host(node.name)
+    has_blocks = "hdfs_datanode" in node.groups
     drain(host, inventory.settings(node), progress)
-    writers, alone = _units(node, "hbase_regionserver", "hbase_master"), replace(node, groups=())
+    writers = _units(node, "hbase_regionserver", "hbase_master")
+    without_groups = replace(node, groups=())  # so that the alerts of other hosts are not silenced
 
     def report(text: str) -> None:
         progress(text)
-        silences.silence(inventory, alone, SILENCED_S)  # without its groups, the alerts of other hosts stay on
+        silences.silence(inventory, without_groups, SILENCED_S)
 
     if has_blocks:
         datanode_removal.begin(inventory.topology, node.name)
@@ -53,17 +54,18 @@ def retire(inventory: Inventory, node: NodeSpec, progress: Progress) -> None:
         if has_blocks:
             datanodes.decommission(inventory, node, report)
     except BaseException:
-        host.attempt(
-            f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {writers} {_units(node, 'collector')}"
-        )
-        silences.silence(inventory, alone, 0)
+        collector = _units(node, "collector")
+        host.attempt(f"rm -f {drains.DRAIN_FLAG_FILE}; systemctl start --no-block {writers} {collector}")
+        silences.silence(inventory, without_groups, 0)
         raise
     if has_blocks:
         datanodes.strike_off(inventory, node)
 
 
 def _units(node: NodeSpec, *groups: str) -> str:
-    return " ".join(unit for group in groups if group in node.groups for unit in settings_classes()[group].services)
+    """The host's services in these groups, as arguments for systemctl."""
+    own_groups = [group for group in groups if group in node.groups]
+    return " ".join(health.list_services(own_groups))
 
 
 def _forget_regionserver(inventory: Inventory, node: NodeSpec) -> None:

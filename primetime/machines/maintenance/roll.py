@@ -30,18 +30,18 @@ RECOVERY_TIMEOUT_S = 300.0  # for the cluster to recover from a host's restart: 
 
 @dataclass
 class Record:
-    """`done`: the hosts that were rolled, in order. `stopped`: the host after which the cluster was not healthy."""
+    """The state of the last roll."""
 
     nodes: list[str]
-    done: list[str] = field(default_factory=list)
-    stopped: str = ""
+    done: list[str] = field(default_factory=list)  # the hosts that were rolled, in order
+    stopped: str = ""  # the host after which the cluster was not healthy
 
 
 def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = False, back: bool = False) -> list[str]:
     """Roll the hosts of a group, or all hosts; returns the names of the rolled hosts, in order.
 
-    PrimetimeError at the first host after which the cluster does not recover. NotAsDeclared if an earlier roll stopped
-    and neither `resume` nor `back` is set.
+    Raises PrimetimeError at the first host after which the cluster does not recover. Raises NotAsDeclared if an earlier
+    roll stopped and neither `resume` nor `back` is set.
     """
     inventory = live(topology)
     record = _choose_record(inventory, group, resume, back)
@@ -49,15 +49,16 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
         return _back(inventory, record, progress)
     _require_serving(inventory, progress, "before the first host")
     lowered_limits.confirm(topology, record.nodes, yes=True)  # a refusal must come before a host has handed over
-    began = len(record.done)
-    while left := [
-        node for node in inventory.topology.nodes if node.name in record.nodes and node.name not in record.done
-    ]:
-        node = min(left, key=lambda host: (host.name != record.stopped, len(handover.find_leaders(inventory, host))))
-        _roll_one(inventory, node, record, progress)
+    done_before = len(record.done)
+
+    def rank(node: NodeSpec) -> tuple[bool, int]:
+        return node.name != record.stopped, len(handover.find_leaders(inventory, node))
+
+    while remaining := _remaining_hosts(inventory.topology, record):
+        _roll_one(inventory, min(remaining, key=rank), record, progress)
     record.stopped = ""
     _write(topology, record)
-    return record.done[began:]
+    return record.done[done_before:]
 
 
 def list_hosts(topology: Topology, group: str, *, resume: bool = False, back: bool = False) -> list[str]:
@@ -65,7 +66,11 @@ def list_hosts(topology: Topology, group: str, *, resume: bool = False, back: bo
     record = _choose_record(live(topology), group, resume, back)
     if back:
         return _rolled_last_first(record)
-    return [node.name for node in topology.nodes if node.name in record.nodes and node.name not in record.done]
+    return [node.name for node in _remaining_hosts(topology, record)]
+
+
+def _remaining_hosts(topology: Topology, record: Record) -> list[NodeSpec]:
+    return [node for node in topology.nodes if node.name in record.nodes and node.name not in record.done]
 
 
 def _choose_record(inventory: Inventory, group: str, resume: bool, back: bool) -> Record:
@@ -87,16 +92,17 @@ def _choose_record(inventory: Inventory, group: str, resume: bool, back: bool) -
 
 
 def _rolled_last_first(record: Record) -> list[str]:
-    return [*([record.stopped] if record.stopped else []), *reversed(record.done)]
+    stopped = [record.stopped] if record.stopped else []
+    return [*stopped, *reversed(record.done)]
 
 
 def _fixed_hosts(inventory: Inventory, group: str) -> Sequence[NodeSpec]:
     """The fixed hosts of a group, or all of them."""
-    found = [node for node in inventory.fixed if group in ("", node.name.rpartition("-")[0])]
-    if not found:
+    nodes = [node for node in inventory.fixed if group in ("", node.name.rpartition("-")[0])]
+    if not nodes:
         names = ", ".join(dict.fromkeys(node.name.rpartition("-")[0] for node in inventory.fixed))
         raise UsageError(f"no group {group} in {inventory.topology.given}: it has {names}")
-    return found
+    return nodes
 
 
 def _roll_one(inventory: Inventory, node: NodeSpec, record: Record, progress: Progress) -> None:
@@ -113,7 +119,8 @@ def _roll_one(inventory: Inventory, node: NodeSpec, record: Record, progress: Pr
         raise _stop_error(topology, f"at {node.name}", report.complaint())
     handover.return_regions(inventory, node)
     _require_serving(inventory, progress, f"after {node.name}")
-    if (report := stopped_services.add_failures(report, topology)).failures:
+    report = stopped_services.add_failures(report, topology)
+    if report.failures:
         raise _stop_error(topology, f"at {node.name}", report.complaint())
     record.done.append(node.name)
     record.stopped = ""
@@ -131,22 +138,23 @@ def _back(inventory: Inventory, record: Record, progress: Progress) -> list[str]
         handover.return_regions(inventory, nodes[name])
         _require_serving(inventory, progress, f"after {name}")
         restored.append(name)
-        record.done, record.stopped = [each for each in record.done if each != name], ""
+        record.done = [other for other in record.done if other != name]
+        record.stopped = ""
         _write(inventory.topology, record)
     return restored
 
 
 def _require_serving(inventory: Inventory, progress: Progress, when: str) -> None:
-    """Wait until the cluster is healthy. PrimetimeError with the remaining problem after RECOVERY_TIMEOUT_S."""
+    """Wait until the cluster is healthy. Raises PrimetimeError with the remaining problem after RECOVERY_TIMEOUT_S."""
     progress(f"{when}: waiting until the cluster is healthy")
-    if trouble := health.await_health(inventory, RECOVERY_TIMEOUT_S, progress):
-        raise _stop_error(inventory.topology, when, trouble)
+    if problem := health.await_health(inventory, RECOVERY_TIMEOUT_S, progress):
+        raise _stop_error(inventory.topology, when, problem)
 
 
-def _stop_error(topology: Topology, where: str, why: str) -> PrimetimeError:
+def _stop_error(topology: Topology, where: str, reason: str) -> PrimetimeError:
     return PrimetimeError(
         f"roll stopped {where}",
-        hint=f"{why}; the other hosts still serve. Repair this, then continue with "
+        hint=f"{reason}; the other hosts still serve. Repair this, then continue with "
         f"{topology.command('roll', '--yes', '--resume')}, or undo it with "
         f"{topology.command('roll', '--yes', '--back')}",
     )
@@ -154,8 +162,8 @@ def _stop_error(topology: Topology, where: str, why: str) -> PrimetimeError:
 
 def _read(topology: Topology) -> Record | None:
     text = cluster_record.read(topology, RECORD)
-    found: dict[str, Any] = json.loads(text) if text else {}
-    return Record(**found) if found else None
+    fields: dict[str, Any] = json.loads(text) if text else {}
+    return Record(**fields) if fields else None
 
 
 def _write(topology: Topology, record: Record) -> None:

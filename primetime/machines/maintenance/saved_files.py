@@ -34,8 +34,9 @@ def update(root: str, tar: str, record: str, secret_set_s: float) -> list[str]:
     `record` is the host's record of roles. Files with secrets also have settings, so they stay as they are now only if
     they were all saved before `secret_set_s`, when the last of the host's secrets was set.
     """
-    listed = json.loads(Path(record).read_text()).get("secrets", ()) if Path(record).exists() else ()
-    secrets, changed, new = {path.lstrip("/") for path in listed}, [], Path(f"{tar}.new")
+    secrets = _read_secret_paths(Path(record))
+    changed = []
+    new = Path(f"{tar}.new")
     new.unlink(missing_ok=True)
     new.touch(0o600)
     with tarfile.open(tar) as saved, tarfile.open(new, "w", format=tarfile.GNU_FORMAT) as updated:
@@ -43,13 +44,17 @@ def update(root: str, tar: str, record: str, secret_set_s: float) -> list[str]:
         if any(member.name in secrets and member.mtime > secret_set_s for member in members):
             secrets = set()
         for member in members:
-            file, path = saved.extractfile(member) if member.isfile() else None, Path(root, member.name)
-            name, is_secret = member.name.removeprefix(FOLDER), member.name in secrets
-            if file and path.is_file() and (is_secret or name in (*WHOLE, *PASSAGES, *KEYS)):
-                earlier, present = file.read(), path.read_bytes()
-                content = present if is_secret or name in WHOLE else _with_calendar(name, earlier, present)
+            file = saved.extractfile(member) if member.isfile() else None
+            path = Path(root, member.name)
+            name = member.name.removeprefix(FOLDER)
+            stays_whole = member.name in secrets or name in WHOLE
+            if file and path.is_file() and (stays_whole or name in PASSAGES or name in KEYS):
+                earlier = file.read()
+                present = path.read_bytes()
+                content = present if stays_whole else _with_calendar(name, earlier, present)
                 if content != earlier:
-                    member.size, member.mtime = len(content), int(path.stat().st_mtime)
+                    member.size = len(content)
+                    member.mtime = int(path.stat().st_mtime)
                     changed.append(f"/{member.name}")
                 file = io.BytesIO(content)
             updated.addfile(member, file)
@@ -57,9 +62,18 @@ def update(root: str, tar: str, record: str, secret_set_s: float) -> list[str]:
     return sorted(changed)
 
 
+def _read_secret_paths(record: Path) -> set[str]:
+    """The files that were written as secrets, by their names in the tar."""
+    if not record.exists():
+        return set()
+    paths = json.loads(record.read_text()).get("secrets", ())
+    return {path.lstrip("/") for path in paths}
+
+
 def _with_calendar(name: str, earlier: bytes, present: bytes) -> bytes:
     if name in PASSAGES:
-        old, new = (re.search(PASSAGES[name], text) for text in (earlier, present))
+        old = re.search(PASSAGES[name], earlier)
+        new = re.search(PASSAGES[name], present)
         return earlier.replace(old[0], new[0]) if old and new else earlier
     merged = _with_keys(KEYS[name], json.loads(earlier), json.loads(present))
     if merged == json.loads(earlier):

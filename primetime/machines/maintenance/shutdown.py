@@ -11,6 +11,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.progress import Progress
 from primetime.inventory.model import Inventory
+from primetime.machines.maintenance.health import list_services
 from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import label, needing, role
 from primetime.rolespec.settings import settings_classes
@@ -22,22 +23,28 @@ _LEFT_TO_THE_HOST = ("base", "logs")  # as are a project's roles, which may carr
 
 def stages(groups: Collection[str]) -> list[list[str]]:
     """These inventory groups in the order in which they stop. The groups of one stage stop together."""
-    classes, order = settings_classes(), []
-    left = {
-        group
-        for group in groups
-        if group in classes and classes[group].services
-        if role(group) not in _LEFT_TO_THE_HOST and not role_folders.is_own(role(group))
-    }
-    while left:
-        watched = {classes[group].watches for group in left}
-        order.append(sorted(group for group in left - watched if not needing(group, left)) or sorted(left))
-        left -= set(order[-1])
+    classes = settings_classes()
+    with_services = {group for group in groups if group in classes and classes[group].services}
+    running = {group for group in with_services if not _is_left_to_the_host(role(group))}
+    order = []
+    while running:
+        watched = {classes[group].watches for group in running}
+        unneeded = {group for group in running - watched if not needing(group, running)}
+        stage = sorted(unneeded or running)  # groups that need each other stop together
+        order.append(stage)
+        running -= set(stage)
     return order
 
 
+def _is_left_to_the_host(role_name: str) -> bool:
+    return role_name in _LEFT_TO_THE_HOST or role_folders.is_own(role_name)
+
+
 def stop_services(inventory: Inventory, progress: Progress) -> None:
-    """A host that fails gets a warning, since its shutdown stops the services too. They start again when it boots."""
+    """Stop the services stage by stage. They start again when their host boots.
+
+    A host that fails only gets a warning, since its shutdown stops the services too.
+    """
     nodes = [node for node in inventory.fixed if node.name not in inventory.down]
     for stage in stages({group for node in nodes for group in node.groups}):
         progress(f"stop {', '.join(map(label, stage))}")
@@ -46,7 +53,7 @@ def stop_services(inventory: Inventory, progress: Progress) -> None:
 
 
 def _stop(inventory: Inventory, groups: list[str], node: NodeSpec) -> bool:
-    services = [service for group in groups if group in node.groups for service in settings_classes()[group].services]
+    services = list_services(group for group in groups if group in node.groups)
     try:
         if services:  # 5: a unit is not installed, and the others have stopped
             inventory.host(node.name).run(f"systemctl stop {shlex.join(services)} || test $? = 5", STOP_S)

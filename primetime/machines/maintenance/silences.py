@@ -33,12 +33,12 @@ def silence(inventory: Inventory, node: NodeSpec, seconds: float) -> str:
 
     Returns why Alertmanager could not be told, or an empty string. Without monitoring there is nothing to do.
     """
-    return _ask(inventory, lambda url: silence_at(url, node, seconds))
+    return _call_alertmanager(inventory, lambda url: silence_at(url, node, seconds))
 
 
 def silence_cluster(inventory: Inventory, seconds: float) -> str:
-    """The same for all alerts but the heartbeat and lost events. With 0 seconds, the silence ends at once."""
-    return _ask(inventory, lambda url: silence_cluster_at(url, seconds))
+    """Like `silence`, for all alerts but the heartbeat and lost events. With 0 seconds, the silence ends at once."""
+    return _call_alertmanager(inventory, lambda url: silence_cluster_at(url, seconds))
 
 
 def describe_pages(inventory: Inventory) -> str:
@@ -46,18 +46,20 @@ def describe_pages(inventory: Inventory) -> str:
 
     def describe(url: str) -> str:
         with http_client.urlopen(f"{url}/api/v2/alerts?filter=severity%3Dpage", TIMEOUT_S) as response:
-            names = ", ".join(sorted({alert["labels"]["alertname"] for alert in json.load(response)}))
-        return names and f"these alerts still fire: {names}"
+            names = sorted({alert["labels"]["alertname"] for alert in json.load(response)})
+        listed = ", ".join(names)
+        return f"these alerts still fire: {listed}" if listed else ""
 
-    return _ask(inventory, describe)
+    return _call_alertmanager(inventory, describe)
 
 
-def _ask(inventory: Inventory, request: Callable[[str], str | None]) -> str:
+def _call_alertmanager(inventory: Inventory, request: Callable[[str], str | None]) -> str:
     """The result of a request to Alertmanager's URL, or why it has failed."""
     if not inventory.topology.in_group("monitoring"):
         return ""
     try:
-        return request("http://{}:{}".format(*inventory.endpoint("monitoring", "alertmanager"))) or ""
+        address, port = inventory.endpoint("monitoring", "alertmanager")
+        return request(f"http://{address}:{port}") or ""
     except PrimetimeError as error:
         return error.message
     except (OSError, http.client.HTTPException) as error:
@@ -76,7 +78,8 @@ def silence_cluster_at(alertmanager: str, seconds: float) -> None:
 
 
 def _set_silences(alertmanager: str, wanted: Mapping[str, list[dict[str, Any]]], seconds: float, grace_s: int) -> None:
-    url, now = f"{alertmanager}/api/v2/silences", datetime.now(UTC)
+    url = f"{alertmanager}/api/v2/silences"
+    now = datetime.now(UTC)
     with http_client.urlopen(url, TIMEOUT_S) as response:
         existing = {
             entry["comment"]: {"id": entry["id"], "startsAt": entry["startsAt"]}
@@ -86,10 +89,9 @@ def _set_silences(alertmanager: str, wanted: Mapping[str, list[dict[str, Any]]],
     for comment, matchers in wanted.items():
         if not seconds and comment not in existing:
             continue
-        if not seconds + grace_s:
-            request = urllib.request.Request(
-                f"{alertmanager}/api/v2/silence/{existing[comment]['id']}", method="DELETE"
-            )
+        if seconds + grace_s == 0:
+            silence_id = existing[comment]["id"]
+            request = urllib.request.Request(f"{alertmanager}/api/v2/silence/{silence_id}", method="DELETE")
             http_client.urlopen(request, TIMEOUT_S).close()
             continue
         body = {
@@ -105,10 +107,11 @@ def _set_silences(alertmanager: str, wanted: Mapping[str, list[dict[str, Any]]],
 
 
 def _silences(node: NodeSpec) -> Iterator[tuple[str, list[dict[str, Any]]]]:
-    """(comment, matchers) of each silence of a host."""
+    """Yield the comment and the matchers of each silence of a host."""
     own = {"name": "node", "value": node.name, "isRegex": False, "isEqual": True}
     yield f"maintenance of {node.name}", [own, _name_matcher(NEVER) | {"isEqual": False}]
-    if names := tuple(name for group in node.groups for name in CONSEQUENCES.get(group, ())):
+    names = tuple(name for group in node.groups for name in CONSEQUENCES.get(group, ()))
+    if names:
         yield f"consequences of the maintenance of {node.name}", [_name_matcher(names)]
 
 

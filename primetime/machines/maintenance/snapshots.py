@@ -29,7 +29,8 @@ class Snapshots:
     """`run` calls the program with arguments and returns its output. New snapshots are kept for `days`."""
 
     def __init__(self, run: Callable[..., str], days: int) -> None:
-        self._run, self._days = run, str(days if days > 0 else DEFAULT_DAYS)
+        self._run = run
+        self._days = str(days if days > 0 else DEFAULT_DAYS)
 
     def list(self) -> list[Snapshot]:
         """Return the complete snapshots, oldest first."""
@@ -46,7 +47,8 @@ class Snapshots:
 
     def restore(self, name: str) -> str:
         """Return the tables to a snapshot. The result names a snapshot of their previous state, if they existed."""
-        return "".join(previous for [previous] in fields_of(self._run("restore", name, self._days), "taken"))
+        output = self._run("restore", name, self._days)
+        return "".join(previous for [previous] in fields_of(output, "taken"))
 
     def delete(self, name: str) -> None:
         self._run("delete", name)
@@ -58,17 +60,16 @@ def on_master(inventory: Inventory, program: str = PROGRAM) -> Callable[..., str
     if not topology.in_group("hbase_master"):
         raise UsageError(f"topology {topology.name} has no hbase/master", hint="add it to a group's roles")
     errors = []
-    for node in (each.name for each in inventory.running("hbase_master")):
-        host = inventory.host(node)
+    for node in inventory.running("hbase_master"):
+        host = inventory.host(node.name)
         try:
             is_installed = host.run(f"test ! -e {program} || echo yes").strip()
         except PrimetimeError as error:
             errors.append(str(error))
             continue
         if not is_installed:
-            raise PrimetimeError(
-                f"{node} has no program for {Path(program).stem.lower()}", hint=f"run {topology.command('converge')}"
-            )
+            problem = f"{node.name} has no program for {Path(program).stem.lower()}"
+            raise PrimetimeError(problem, hint=f"run {topology.command('converge')}")
         return lambda *args: host.run(f"cd /; {TOOL} hbase-master {program} {shlex.join(args)}", TIMEOUT_S)
     raise PrimetimeError("; ".join(errors), hint=f"check {topology.command('status')}")
 

@@ -36,7 +36,8 @@ class Update:
     security: bool
 
     def __str__(self) -> str:
-        return f"{self.package} {self.old or '(new)'} -> {self.new}{' (security)' if self.security else ''}"
+        text = f"{self.package} {self.old or '(new)'} -> {self.new}"
+        return f"{text} (security)" if self.security else text
 
 
 @dataclass(frozen=True)
@@ -53,7 +54,7 @@ class Pending:
 
 
 def pending(inventory: Inventory, node: NodeSpec, security: bool) -> Pending:
-    """Refresh a host's package lists, and return its updates. PrimetimeError if a source does not answer."""
+    """Refresh a host's package lists, and return its updates. Raises PrimetimeError if a source does not answer."""
     try:
         listed = json.loads(_call(inventory, node, "list", security=security))
     except PrimetimeError as error:
@@ -64,7 +65,7 @@ def pending(inventory: Inventory, node: NodeSpec, security: bool) -> Pending:
 
 
 def require_same_majors(inventory: Inventory, node: NodeSpec, work: Pending) -> None:
-    """NotAsDeclared if the updates bring a new release of the distribution, or a new major version of PostgreSQL."""
+    """Raise NotAsDeclared if the updates bring a new release of the distribution, or a major one of PostgreSQL."""
     for update in work.updates:
         if update.package == "base-files" and _major(update.old) != _major(update.new):
             raise NotAsDeclared(
@@ -93,23 +94,24 @@ def install(inventory: Inventory, node: NodeSpec, security: bool) -> None:
 
 
 def reboot_reason(inventory: Inventory, node: NodeSpec) -> str:
-    """Why the host still runs old code; empty if it does not."""
+    """The reason why the host still runs old code, or an empty string."""
     return _call(inventory, node, "reboot-reason")
 
 
 def reboot(inventory: Inventory, node: NodeSpec) -> None:
-    """Reboot a host, and wait until it answers again. PrimetimeError if it does not."""
+    """Reboot a host, and wait until it answers again. Raises PrimetimeError if it does not."""
     host = inventory.host(node.name)
-    before = host.run(_BOOT)
+    boot_before = host.run(_BOOT)
     host.run("systemd-run --quiet --on-active=1 --timer-property=AccuracySec=100ms systemctl reboot")
 
     def is_back() -> bool:
         try:
-            return host.run(_BOOT, ASK_S) != before
+            return host.run(_BOOT, ASK_S) != boot_before
         except PrimetimeError:
             return False
 
-    if not wait_for(is_back, within_s := scale_by_load(REBOOT_S), every_s=1.0):
+    within_s = scale_by_load(REBOOT_S)
+    if not wait_for(is_back, within_s, every_s=1.0):
         raise PrimetimeError(f"{node.name} is not back {within_s:.0f} s after its reboot")
 
 
@@ -117,6 +119,8 @@ def _major(version: str) -> str:
     return re.split(r"\D", version)[0]
 
 
-def _call(inventory: Inventory, node: NodeSpec, *words: str, security: bool = False) -> str:
-    command = ["python3", "-c", (REPO / PROGRAM).read_text(), *words, *(["--security"] if security else [])]
+def _call(inventory: Inventory, node: NodeSpec, *arguments: str, security: bool = False) -> str:
+    command = ["python3", "-c", (REPO / PROGRAM).read_text(), *arguments]
+    if security:
+        command.append("--security")
     return inventory.host(node.name).run(shlex.join(command), APT_S)

@@ -50,7 +50,7 @@ class Commands:
         monkeypatch.setattr(members, "CAUGHT_UP_S", 0)
         monkeypatch.setattr(decommission, "HEALTHY_S", 0)
         # The store's own reports, and the copying of blocks and regions, have tests with real servers.
-        for name in ("_file_system", "_check_regions"):
+        for name in ("_check_hdfs", "_check_regions"):
             monkeypatch.setattr(health, name, lambda _: iter(()))
         for module, name in ((decommission, "resume"), (decommission, "retire"), (handover, "hand_over")):
             monkeypatch.setattr(module, name, lambda *_: None)
