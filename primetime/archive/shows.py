@@ -131,7 +131,8 @@ def read(show: str, place: Destination) -> Iterator[bytes]:
 
 def shows(place: Destination) -> list[str]:
     """Return the shows in an archive."""
-    return sorted({match[1] for name in place.names("") if (match := _OWN_FILE.fullmatch(name))})
+    matches = map(_OWN_FILE.fullmatch, place.names(""))
+    return sorted({match[1] for match in matches if match})
 
 
 class _Part:

@@ -80,14 +80,14 @@ class MysqlTable:
         self._run("START TRANSACTION", *removals, *additions, "COMMIT")
 
     def _run(self, *statements: str) -> list[list[str]]:
-        """Run statements and return their rows. PrimetimeError with the message of the server or client."""
+        """Run statements and return their rows. Raises PrimetimeError with the message of the server or client."""
         program = next(filter(shutil.which, CLIENTS), CLIENTS[0])
-        given = {"host": self._address.host, "port": self._address.port, "user": self._address.user}
+        connection = {"host": self._address.host, "port": self._address.port, "user": self._address.user}
         if self._address.host.startswith("/"):
-            given = {"socket": self._address.host, "user": self._address.user}
+            connection = {"socket": self._address.host, "user": self._address.user}
         elif self._address.port:
-            given["protocol"] = "tcp"  # otherwise the client uses a socket for `localhost` and ignores the port
-        options = [f"--{name}={value}" for name, value in given.items() if value]
+            connection["protocol"] = "tcp"  # otherwise the client uses a socket for `localhost` and ignores the port
+        options = [f"--{name}={value}" for name, value in connection.items() if value]
         modes = [
             "--batch",
             *("--skip-force", "--skip-table", "--skip-safe-updates"),  # whatever ~/.my.cnf says
@@ -95,7 +95,7 @@ class MysqlTable:
             "--default-character-set=utf8mb4",
             f"--connect-timeout={stretch(CONNECT_S):.0f}",
         ]
-        done = subprocess.run(
+        result = subprocess.run(
             dies_with_parent(
                 [program, *modes, "--max-allowed-packet=1G", *options, f"--database={self._address.database}"]
             ),
@@ -104,11 +104,12 @@ class MysqlTable:
             capture_output=True,
             check=False,
         )
-        if done.returncode:
-            lines = done.stderr.decode(errors="replace").strip().splitlines()
-            said = next((line for line in lines if line.startswith("ERROR")), lines[-1] if lines else "no answer")
-            raise failure(self._address, said)
-        return [line.split("\t") for line in done.stdout.decode().splitlines()]
+        if result.returncode:
+            lines = result.stderr.decode(errors="replace").strip().splitlines()
+            errors = [line for line in lines if line.startswith("ERROR")]
+            last_line = lines[-1] if lines else "no answer"
+            raise failure(self._address, errors[0] if errors else last_line)
+        return [line.split("\t") for line in result.stdout.decode().splitlines()]
 
 
 def text(value: str | int | None) -> str:
