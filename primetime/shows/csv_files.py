@@ -74,9 +74,11 @@ def _choose_sheet(
         if name not in sheets:
             raise UsageError(f"{where} has no sheet {name}", hint=f"choose from {', '.join(sheets)}")
         return sheets[name]()
-    with_data = [
-        title for title, rows in sheets.items() if any(score(cells) for _, cells in islice(rows(), SHEET_ROWS))
-    ]
+
+    def has_data(rows: Iterator[Row]) -> bool:
+        return any(score(cells) for _, cells in islice(rows, SHEET_ROWS))
+
+    with_data = [title for title, read_rows in sheets.items() if has_data(read_rows())]
     if len(with_data) > 1:
         raise UsageError(f"{where} has several tables: {', '.join(with_data)}", hint="choose one with --sheet NAME")
     return sheets[with_data[0]]() if with_data else iter(())

@@ -150,17 +150,21 @@ def _find_erased(
     erased: Erasures, declared: Collection[str], hbase: Hbase, salt: int
 ) -> list[tuple[bytes, list[bytes] | None]]:
     """The rows of a slice with their erased qualifiers, or with None if the whole row can be deleted."""
-    has_viewers, rows = bool(erased.viewers.hashes), list[tuple[bytes, list[bytes] | None]]()
-    # Only the hashes of viewers are known, and HBase cannot filter by them.
-    ranges = (
-        [(bytes([salt]), bytes([salt + 1]))] if has_viewers else [rows_of_show(salt, show) for show in erased.shows]
-    )
+    has_viewers = bool(erased.viewers.hashes)
+    if has_viewers:  # only their hashes are known, and HBase cannot filter by them
+        ranges = [(bytes([salt]), bytes([salt + 1]))]
+    else:
+        ranges = [rows_of_show(salt, show) for show in erased.shows]
     scanned = (cell for bounds in ranges for cell in hbase.scan("events", *bounds, keys_only=not has_viewers))
+    rows = list[tuple[bytes, list[bytes] | None]]()
     for row, group in groupby(scanned, itemgetter(0)):
-        show, cells = split_row_key(row)[1].decode(), list(group)
+        show = split_row_key(row)[1].decode()
+        cells = list(group)
         if show not in declared and max(at_ms for *_, at_ms in cells) <= erased.shows.get(show, -1):
             rows.append((row, None))
-        elif qualifiers := [cell[1] for cell in cells if erased.has_event(show, *cell[2:])]:
+            continue
+        qualifiers = [name for _, name, event, at_ms in cells if erased.has_event(show, event, at_ms)]
+        if qualifiers:
             rows.append((row, qualifiers))
     return rows
 

@@ -43,26 +43,27 @@ class LiveCounts:
         by_viewer = defaultdict[tuple[str, str], list[StoredEvent]](list)
         for event in filter(self._was_counted, events):
             by_viewer[event.show, event.viewer].append(event)
-        past_since = {show: past.since_ms(self._client, show) for show in {show for show, _ in by_viewer}}
+        shows = {show for show, _ in by_viewer}
+        past_since = {show: past.since_ms(self._client, show) for show in shows}
         windows = parse_windows(in_redis.read(self._client))
         requests: list[dict[str, Any]] = [_removal(key, viewer) for key, viewer in find_ballots(self._client, viewers)]
-        requests += (
-            {
+        for (show, viewer), own_events in by_viewer.items():
+            request = {
                 "show": show,
                 "done": SUBTRACTED,
                 "hash": f"{show}:{listed.hash(viewer).hex()}",
-                "fields": [f"{fields['pos_ms'] // 1000}:{kind(fields)}" for _, fields in _parse_events(own)],
-                "past_choices": _choices(own, windows, past_since[show]) if past_since[show] else [],
+                "fields": [f"{fields['pos_ms'] // 1000}:{kind(fields)}" for _, fields in _parse_events(own_events)],
+                "past_choices": _choices(own_events, windows, past_since[show]) if past_since[show] else [],
             }
-            for (show, viewer), own in by_viewer.items()
-        )
+            requests.append(request)
         _send(self._client, requests)
 
     def finish(self, viewers: Collection[str], listed: ForgottenViewers) -> None:
         """Call it when HBase no longer has events of these viewers."""
         hashes = {listed.hash(viewer).hex() for viewer in viewers}
-        if done := [entry for entry in self._client.sscan_iter(SUBTRACTED) if entry.partition(":")[2] in hashes]:
-            self._client.srem(SUBTRACTED, *done)
+        entries = [entry for entry in self._client.sscan_iter(SUBTRACTED) if entry.partition(":")[2] in hashes]
+        if entries:
+            self._client.srem(SUBTRACTED, *entries)
 
     def _was_counted(self, event: StoredEvent) -> bool:
         first_ms = min(event.receipts_ms)
@@ -103,7 +104,10 @@ def _send(client: redis.Redis, requests: Sequence[dict[str, Any]]) -> None:
 
 
 def _parse_events(events: Sequence[StoredEvent]) -> Iterator[tuple[StoredEvent, dict[str, Any]]]:
-    return ((event, fields) for event in events if not isinstance(fields := select(event.body), Rejected))
+    for event in events:
+        fields = select(event.body)
+        if not isinstance(fields, Rejected):
+            yield event, fields
 
 
 def _choices(events: Sequence[StoredEvent], windows: Windows, past_since_ms: int | None) -> list[tuple[str, str]]:

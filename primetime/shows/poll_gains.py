@@ -39,8 +39,13 @@ class PollGain:
         """The main one of `reasons`, if they cost most of the votes. While none arrives, the earlier votes decide."""
         if self.votes is None:
             return ""
-        missed, faulty = ({key: each[key] for key in each if key in reasons} for each in (self.missed, self.faulty))
-        bad, good = (missed, self.gain) if missed or self.gain else (faulty, self.votes)
+        if self.gain or any(reason in reasons for reason in self.missed):
+            bad_by_reason = self.missed
+            good = self.gain
+        else:
+            bad_by_reason = self.faulty
+            good = self.votes
+        bad = {reason: votes for reason, votes in bad_by_reason.items() if reason in reasons}
         return max(bad, key=bad.__getitem__) if sum(bad.values()) > good else ""
 
     def describe(self, window_s: float) -> str:

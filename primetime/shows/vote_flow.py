@@ -17,7 +17,12 @@ from primetime.shows import poll_gains
 from primetime.shows.poll_gains import PollGain
 from primetime.topology import unshipped
 
-YES, IDLE, LATE, PARTLY, NO, UNKNOWN = "yes", "idle", "late", "partly", "no", "unknown"
+YES = "yes"
+IDLE = "idle"
+LATE = "late"
+PARTLY = "partly"
+NO = "no"
+UNKNOWN = "unknown"
 WINDOW_S = 1.5  # between two readings of a collector's counters
 LATE_S = 10.0
 MAX_NAMED = 3
@@ -50,7 +55,10 @@ def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
             steps[name] = _judge_sink(nodes, sink)
     polls = open_polls(nodes)
     for name, reasons in (("accepted", REASONS.keys() - FAULTS.keys()), ("counted", FAULTS.keys())):
-        failing = [f"{poll.name}: {REASONS[problem]}" for poll in polls if (problem := poll.problem(reasons))]
+        failing = []
+        for poll in polls:
+            if problem := poll.problem(reasons):
+                failing.append(f"{poll.name}: {REASONS[problem]}")
         if failing and name in steps:
             state, detail = steps[name]
             if state in (YES, IDLE):
@@ -65,27 +73,39 @@ def open_polls(nodes: Sequence[Health]) -> list[PollGain]:
 
 
 def _judge_intake(nodes: Sequence[Health]) -> Step:
-    if not (collectors := _having(nodes, "collector")):
+    collectors = _having(nodes, "collector")
+    if not collectors:
         return Step(NO, "no collector runs")
     if outage := _find_outage(nodes, ("balancer", "collector")):
         return outage
     readings = [(_samples(node, BEFORE), _samples(node, AFTER)) for node in collectors]
-    if not (readings := [pair for pair in readings if all(pair)]):
+    readings = [pair for pair in readings if all(pair)]
+    if not readings:
         return Step(UNKNOWN, "no collector reports its metrics")
     added = Counter[str]()
     for before, after in readings:
         added += Counter({name: round(value - before.get(name, 0)) for name, value in after.items()})
     unverified = added["primetime_collector_unverified_events_total"]
-    valid, refusals = added["primetime_collector_events_total"] - unverified, _by_label(added, _REFUSAL)
+    valid = added["primetime_collector_events_total"] - unverified
+    refusals = _by_label(added, _REFUSAL)
     details = [f"{plural(valid, 'event')} in {WINDOW_S:g} s"]
     if unverified:
         details.append(f"{unverified:,} without a valid token")
     if refusals:
-        [(code, _)], reasons = refusals.most_common(1), _by_label(added, _REASON).most_common(1)
+        [(code, _)] = refusals.most_common(1)
+        reasons = _by_label(added, _REASON).most_common(1)
         reason = f" for a wrong {reasons[0][0]}" if reasons and code == "400" else ""
         details.append(f"{plural(refusals.total(), 'request')} refused, mostly with {code}{reason}")
-    problems, lost = _problems(nodes, "balancer") + _problems(nodes, "collector"), unverified + refusals.total()
-    state = NO if lost and not valid else PARTLY if problems or lost > valid else YES if valid else IDLE
+    problems = _problems(nodes, "balancer") + _problems(nodes, "collector")
+    lost = unverified + refusals.total()
+    if lost and not valid:
+        state = NO
+    elif problems or lost > valid:
+        state = PARTLY
+    elif valid:
+        state = YES
+    else:
+        state = IDLE
     return Step(state, f"{', '.join(details)}; {_join_reasons(problems) or plural(len(collectors), 'ready collector')}")
 
 
@@ -143,7 +163,8 @@ def _having(nodes: Sequence[Health], group: str) -> list[Health]:
 
 
 def _problems(nodes: Sequence[Health], group: str) -> list[str]:
-    return [problem for node in _having(nodes, group) if (problem := node.problem_of(group))]
+    problems = (node.problem_of(group) for node in _having(nodes, group))
+    return [problem for problem in problems if problem]
 
 
 def _samples(node: Health, page: Page) -> dict[str, float]:

@@ -162,22 +162,25 @@ def _split_at_header(rows: list[Row]) -> tuple[list[str], list[Row]]:
 
 def _columns(header: list[str], rows: list[Row], where: str) -> tuple[int, int]:
     """The columns of the viewer and the friend. Without a label, a column must be the only possible one."""
-    labelled = {role: [column for column, text in enumerate(header) if _role(text) == role] for role in _LABELS}
-    for role, columns in labelled.items():
+    labelled = {}
+    for role in _LABELS:
+        columns = [column for column, text in enumerate(header) if _role(text) == role]
         if len(columns) > 1:
-            both = " and ".join(describe_column(header, column) for column in columns[:2])
-            raise UsageError(f"{where}: both {both} could be the {role}", hint="rename or remove one of them")
-    filled = {column for cells in (header, *(cells for _, cells in rows)) for column, text in enumerate(cells) if text}
-    others = sorted(filled - {*labelled[VIEWER], *labelled[FRIEND]})
-    unlabelled = [role for role, columns in labelled.items() if not columns]
-    if unlabelled and len(others) != len(unlabelled):
+            candidates = " and ".join(describe_column(header, column) for column in columns[:2])
+            raise UsageError(f"{where}: both {candidates} could be the {role}", hint="rename or remove one of them")
+        if columns:
+            labelled[role] = columns[0]
+    filled = {column for column, text in enumerate(header) if text}
+    for _, cells in rows:
+        filled.update(column for column, text in enumerate(cells) if text)
+    other_columns = sorted(filled - set(labelled.values()))
+    other_roles = [role for role in _LABELS if role not in labelled]
+    if other_roles and len(other_columns) != len(other_roles):
         line = next((f":{line}" for line, cells in rows if sum(map(bool, cells)) > 2), "")
         raise UsageError(
             f"{where}{line}: it is not clear which of {plural(len(filled), 'column')} are the pair", hint=ADD_HEADER
         )
-    chosen = {role: columns[0] for role, columns in labelled.items() if columns} | dict(
-        zip(unlabelled, others, strict=False)
-    )
+    chosen = labelled | dict(zip(other_roles, other_columns, strict=False))
     return chosen[VIEWER], chosen[FRIEND]
 
 

@@ -131,15 +131,22 @@ def _rows(columns: Columns, where: str, notes: list[str]) -> tuple[list[_Row], l
     return rows, skipped
 
 
+def _labels_of_totals(columns: Columns) -> dict[int, set[str]]:
+    """For each line without a start, the words of its first cell that begins like a total."""
+    labels = {}
+    for line, cells in columns.rows:
+        if times.parse(columns.text(cells, START)):
+            continue
+        for words in map(csv_files.words, cells):
+            if words and words[0] in TOTALS:
+                labels[line] = set(words)
+                break
+    return labels
+
+
 def _totals(columns: Columns, where: str, notes: list[str]) -> set[int]:
     """The lines that look like totals. Without starts, only its duration tells `Sum block 1` from the band Sum 41."""
-    labels = {
-        line: set(words)
-        for line, cells in columns.rows
-        if not times.parse(columns.text(cells, START))
-        for words in map(csv_files.words, reversed(cells))
-        if set(words[:1]) & TOTALS
-    }
+    labels = _labels_of_totals(columns)
     if START in columns.roles or not labels:
         return set(labels)
     totals = {line for line, words in labels.items() if words <= TOTALS | OF_TOTALS}
@@ -153,9 +160,12 @@ def _totals(columns: Columns, where: str, notes: list[str]) -> set[int]:
             if line in totals or not length:
                 section_s = 0
             else:
-                so_far_s, section_s = so_far_s + length, section_s + length
-    if parts := ", ".join(str(line) for line in labels if line not in totals):
-        notes.append(f"{where}: read as parts, because their durations are no sums of others: line {parts}")
+                so_far_s += length
+                section_s += length
+    part_lines = [str(line) for line in labels if line not in totals]
+    if part_lines:
+        listed = ", ".join(part_lines)
+        notes.append(f"{where}: read as parts, because their durations are no sums of others: line {listed}")
     return totals
 
 
@@ -172,7 +182,9 @@ def _positions(
         if has_12_hours:
             notes.append(f"{where}: its times are read as those of a 12-hour clock: for positions, add --times m:ss")
         offset = partial(_offset, start_s=start_s, has_12_hours=has_12_hours)
-        return [offset(time) for time in starts], [offset(row.end) if row.end else None for row in rows], None
+        start_offsets = [offset(time) for time in starts]
+        end_offsets = [offset(row.end) if row.end else None for row in rows]
+        return start_offsets, end_offsets, None
     chosen = unit or MINUTES_SECONDS
     if starts[0].is_clock or starts[0].seconds(chosen) >= LATEST_FIRST_S:
         raise UsageError(
@@ -227,10 +239,10 @@ def _durations(
     if readings[HOURS_MINUTES] == readings[MINUTES_SECONDS]:
         return readings[HOURS_MINUTES]
     steps = [following - start for start, following in pairwise(starts)]
-    errors = {
-        unit: sum(abs(length - step) for length, step in zip(lengths, steps, strict=False) if length is not None)
-        for unit, lengths in readings.items()
-    }
+    errors = {}
+    for reading, lengths in readings.items():
+        pairs = zip(lengths, steps, strict=False)
+        errors[reading] = sum(abs(length - step) for length, step in pairs if length is not None)
     best = min(UNITS, key=errors.__getitem__)
     if errors[best] < sum(steps) / 2:  # the other unit is 60 times off
         return readings[best]
@@ -250,7 +262,11 @@ def _add_up(rows: list[_Row], unit: str | None, where: str) -> tuple[list[int], 
 
 
 def _ambiguous_duration(rows: list[_Row], where: str) -> UsageError:
-    row = next(row for row in rows if len({times.duration_s(row.duration, unit) for unit in UNITS}) > 1)
+    def is_ambiguous(row: _Row) -> bool:
+        readings = {times.duration_s(row.duration, unit) for unit in UNITS}
+        return len(readings) > 1
+
+    row = next(filter(is_ambiguous, rows))
     return UsageError(f"{where}:{row.line}: the unit of the duration {row.duration} is not clear", hint=CHOOSE_UNIT)
 
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from itertools import pairwise
+from itertools import pairwise, product
 
 from primetime.core.errors import UsageError
 from primetime.shows.audience import times
@@ -13,7 +13,11 @@ from primetime.shows.audience.times import HOURS_MINUTES, MINUTES_SECONDS, UNITS
 from primetime.shows.csv_files import cell, describe_column, words
 from primetime.shows.csv_text import Row
 
-START, DURATION, END, TITLE, OTHER = "start", "duration", "end", "title", "other"
+START = "start"
+DURATION = "duration"
+END = "end"
+TITLE = "title"
+OTHER = "other"
 ADD_HEADER = "add a header such as start,end,title or start,duration,title"
 
 # Labels in lower case and without accents, the most telling first: `Heure de fin` is an end, and `Start date` a start
@@ -94,23 +98,19 @@ def find(rows: list[Row], where: str) -> Columns:
     header, body = _split_at_header(rows)
     body = [(line, cells) for line, cells in body if cells != header]  # repeated on each printed page
     roles = _labelled(header, body, where)
-    unlabelled = [
-        column
-        for column in range(max((len(cells) for _, cells in body), default=0))
-        if not _label(cell(header, column))
-    ]
-    _infer_times(roles, [column for column in unlabelled if _has_times(_values(body, column))], body, where)
+    width = max((len(cells) for _, cells in body), default=0)
+    unlabelled = [column for column in range(width) if not _label(cell(header, column))]
+    with_times = [column for column in unlabelled if _has_times(_values(body, column))]
+    _infer_times(roles, with_times, body, where)
     if START not in roles and DURATION not in roles:
         raise UsageError(f"{where}: no valid row", hint="write a line for each part, as in 20:15,20:27,First round")
     if START not in roles and END in roles:
         raise UsageError(f"{where}: no column has the start of the parts", hint=ADD_HEADER)
     if TITLE not in roles:
-        timed = [
-            row
-            for row in body
-            if times.duration_s(cell(row[1], roles.get(START, roles.get(DURATION))), UNITS[0]) is not None
-        ]
-        titles = [c for c in unlabelled if c not in roles.values() and _has_titles(_values(timed or body, c))]
+        time_column = roles.get(START, roles.get(DURATION))
+        timed = [row for row in body if times.duration_s(cell(row[1], time_column), UNITS[0]) is not None]
+        unused = [column for column in unlabelled if column not in roles.values()]
+        titles = [column for column in unused if _has_titles(_values(timed or body, column))]
         if not titles:
             raise UsageError(f"{where}: no column has the titles of the parts", hint=ADD_HEADER)
         roles[TITLE] = titles[0]
@@ -120,12 +120,16 @@ def find(rows: list[Row], where: str) -> Columns:
 def _label(text: str) -> tuple[int, str] | None:
     """The rank and role of a column's label; None if it is unknown."""
     label = words(text)
-    known = [_RANKS[word] for word in label if word in _RANKS] if len(label) <= 5 else []
+    if len(label) > 5:
+        return None
+    known = [_RANKS[word] for word in label if word in _RANKS]
     if not known:
         return None
     rank, role = min(known)
     is_bare = all(word in _RANKS for word in label)
-    return rank + (len(_LABELS) if role == TITLE and not is_bare else 0), role  # `Item` before `Presenter name`
+    if role == TITLE and not is_bare:  # `Item` comes before `Presenter name`
+        rank += len(_LABELS)
+    return rank, role
 
 
 def _has_time(cells: list[str]) -> bool:
@@ -135,19 +139,25 @@ def _has_time(cells: list[str]) -> bool:
 def _split_at_header(rows: list[Row]) -> tuple[list[str], list[Row]]:
     """Return the header, or an empty list, and the rows below it. Headings above it may have times too."""
     first = next((index for index, (_, cells) in enumerate(rows) if _has_time(cells)), len(rows))
-    best, best_roles = None, 0
+    best = None
+    best_roles = 0
     for index, (_, cells) in enumerate(rows):
-        roles = {label[1] for text in cells if (label := _label(text))} - {OTHER}
+        labels = filter(None, map(_label, cells))
+        roles = {role for _, role in labels} - {OTHER}
         if _has_time(cells) or sum(map(bool, cells)) < 2 or not roles:
             continue
         is_complete = len(roles) > 1 and bool(roles & {START, DURATION})
         if index > first and not (is_complete and index + 1 < len(rows)):
             continue
         if len(roles) > best_roles and (is_complete or index == first - 1):
-            best, best_roles = index, len(roles)
+            best = index
+            best_roles = len(roles)
         if is_complete:
             break
-    return ([], rows[first:]) if best is None else (rows[best][1], rows[best + 1 :])
+    if best is None:
+        return [], rows[first:]
+    _, header = rows[best]
+    return header, rows[best + 1 :]
 
 
 def _labelled(header: list[str], body: list[Row], where: str) -> dict[str, int]:
@@ -160,25 +170,37 @@ def _labelled(header: list[str], body: list[Row], where: str) -> dict[str, int]:
     }
     roles = {}
     for role, is_fitting in fits.items():
-        named = [
-            (label[0], column) for column, text in enumerate(header) if (label := _label(text)) and label[1] == role
-        ]
+        named = _columns_labelled_as(header, role)
         filled = sorted((rank, column) for rank, column in named if _values(body, column))
         fitting = [(rank, column) for rank, column in filled if is_fitting(_values(body, column))]
         if len(fitting) > 1 and fitting[0][0] == fitting[1][0]:
-            both = " and ".join(describe_column(header, column) for _, column in fitting[:2])
-            raise UsageError(f"{where}: both {both} could be the {role}", hint="rename or remove one of them")
+            candidates = " and ".join(describe_column(header, column) for _, column in fitting[:2])
+            raise UsageError(f"{where}: both {candidates} could be the {role}", hint="rename or remove one of them")
         if fitting:
             roles[role] = fitting[0][1]
-        elif role != TITLE and (
-            bare := [column for _, column in filled if len(words(header[column])) == 1 or "tc" in words(header[column])]
-        ):
-            line, cells = next(row for row in body if cell(row[1], bare[0]))
-            raise UsageError(
-                f"{where}:{line}: {cells[bare[0]][:40]!r} in {describe_column(header, bare[0])} is not a time",
-                hint="write times like 20:15, 0:05:30 or 20:15:00:12, in quotes if they contain the separator",
-            )
+        elif role != TITLE:
+            for _, column in filled:
+                _refuse_plain_label(header, body, column, where)
     return roles
+
+
+def _columns_labelled_as(header: list[str], role: str) -> Iterator[tuple[int, int]]:
+    """Yield the rank and the column of each label of this role."""
+    for column, text in enumerate(header):
+        label = _label(text)
+        if label and label[1] == role:
+            yield label[0], column
+
+
+def _refuse_plain_label(header: list[str], body: list[Row], column: int, where: str) -> None:
+    """Raise UsageError if this filled column without times has a label that can only mean times."""
+    label = words(header[column])
+    if len(label) == 1 or "tc" in label:
+        line, cells = next(row for row in body if cell(row[1], column))
+        raise UsageError(
+            f"{where}:{line}: {cells[column][:40]!r} in {describe_column(header, column)} is not a time",
+            hint="write times like 20:15, 0:05:30 or 20:15:00:12, in quotes if they contain the separator",
+        )
 
 
 def _infer_times(roles: dict[str, int], columns: list[int], body: list[Row], where: str) -> None:
@@ -202,12 +224,15 @@ def _infer_times(roles: dict[str, int], columns: list[int], body: list[Row], whe
 
 def _pairs(body: list[Row], start: int, other: int) -> list[tuple[times.Time, times.Time, times.Time]]:
     """For each part but the last: its start, its time in the column `other`, and the next start."""
-    timed = [(time, cells) for _, cells in body if (time := times.parse(cell(cells, start)))]
-    return [
-        (time, value, following)
-        for (time, cells), (following, _) in pairwise(timed)
-        if (value := times.parse(cell(cells, other)))
-    ]
+    timed = []
+    for _, cells in body:
+        if time := times.parse(cell(cells, start)):
+            timed.append((time, cells))
+    pairs = []
+    for (time, cells), (following, _) in pairwise(timed):
+        if value := times.parse(cell(cells, other)):
+            pairs.append((time, value, following))
+    return pairs
 
 
 def _is_contiguous(body: list[Row], start: int, end: int) -> bool:
@@ -219,16 +244,19 @@ def _could_be_durations(body: list[Row], start: int, other: int) -> bool:
     """Whether the times in `other` lead to the next start more often as durations than as ends."""
     pairs = _pairs(body, start, other)
     as_ends = sum(value.seconds() == following.seconds() for _, value, following in pairs)
-    return any(
-        sum(time.seconds(unit) + value.seconds(its) == following.seconds(unit) for time, value, following in pairs)
-        > as_ends
-        for unit in UNITS
-        for its in UNITS
-    )
+    for start_unit, duration_unit in product(UNITS, UNITS):
+        as_durations = sum(
+            time.seconds(start_unit) + value.seconds(duration_unit) == following.seconds(start_unit)
+            for time, value, following in pairs
+        )
+        if as_durations > as_ends:
+            return True
+    return False
 
 
 def _values(body: list[Row], column: int) -> list[str]:
-    return [text for _, cells in body if (text := cell(cells, column))]
+    texts = (cell(cells, column) for _, cells in body)
+    return [text for text in texts if text]
 
 
 def _has_times(values: list[str]) -> bool:

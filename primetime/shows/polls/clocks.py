@@ -70,10 +70,12 @@ def _controller_ms() -> int:
 def agree(collectors: Mapping[str, Offset], others: Sequence[Offset] = ()) -> Clocks:
     """Choose the clock that most agree with. A collector's wins a tie, since it stamps the votes."""
     offsets = [*sorted(collectors.values(), key=lambda offset: abs(offset.beyond(0))), Offset(0, 0), *others]
-    ahead_ms = max(
-        (offset.beyond(0) for offset in offsets),
-        key=lambda candidate: sum(abs(offset.beyond(candidate)) <= TOLERANCE_MS for offset in offsets),
-    )
+
+    def count_agreeing(candidate_ms: int) -> int:
+        return sum(abs(offset.beyond(candidate_ms)) <= TOLERANCE_MS for offset in offsets)
+
+    candidates_ms = [offset.beyond(0) for offset in offsets]
+    ahead_ms = max(candidates_ms, key=count_agreeing)
     differences = {node: offset.beyond(ahead_ms) for node, offset in collectors.items()}
     return Clocks(ahead_ms, {node: off_ms for node, off_ms in differences.items() if abs(off_ms) > TOLERANCE_MS})
 

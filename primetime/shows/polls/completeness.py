@@ -33,20 +33,23 @@ def count_and_compare(
     summaries = _read_summaries(hbase, poll, {account.segment: account.row for account in shipped.accounts})
     if poll.show not in stored.erased.shows and summaries is not None:
         own = {origin: summary for origin, summary in summaries.items() if summary.may_have(poll.name)}
-        count = Count(
-            hbase, poll, _periods_to_scan(poll, own.values(), _open_segment_starts(poll.show, shipped)), is_open
-        )
+        periods = _periods_to_scan(poll, own.values(), _open_segment_starts(poll.show, shipped))
+        count = Count(hbase, poll, periods, is_open)
         losses, unknowns, may_lack_votes = _compare_segments(hbase, poll, own, count, shipped)
     else:
         listed = stored.read_listed(poll.show)  # first: an event is stored before it is listed
         count = Count(hbase, poll, ALL_TIME, is_open)
-        stored.remember(comparison := stored.compare_with(poll.show, listed, Digests(count.identities)))
+        comparison = stored.compare_with(poll.show, listed, Digests(count.identities))
+        stored.remember(comparison)
         problems = [comparison.problem] if comparison.problem else []
         losses = [str(problem) for problem in problems if problem.what != UNCERTAIN_LOSS]
-        unknowns, may_lack_votes = [str(problem) for problem in problems if problem.what == UNCERTAIN_LOSS], True
+        unknowns = [str(problem) for problem in problems if problem.what == UNCERTAIN_LOSS]
+        may_lack_votes = True
     if hbase.identity() != shipped.table:
         return count, Verdict.not_proved("the table events was replaced during the count")
-    compared, notes, opened_ms = list(shipped.compared), stored.notes[poll.show], poll.window.opened_ms
+    compared = list(shipped.compared)
+    notes = stored.notes[poll.show]
+    opened_ms = poll.window.opened_ms
     if may_lack_votes and notes.accepted and notes.accepted_ms >= opened_ms:
         compared.append(f"the loss of {plural(notes.accepted, 'stored event')} was accepted")
     if stored.erased.shows.get(poll.show, -1) >= opened_ms:
@@ -114,12 +117,15 @@ def _periods_to_scan(poll: Poll, summaries: Iterable[Summary], open_starts: Iter
 
 def _open_segment_starts(show: str, shipped: ShippingCheck) -> list[int]:
     """The first time of receipt in each unfinished segment that has stored events of the show."""
-    return [
-        min(file.seconds)[0]
-        for account in shipped.accounts
-        if account.row.state == OPEN and account.row.stored_by_show.get(show)
-        if (file := shipped.files.get(str(account.segment))) and file.seconds
-    ]
+    starts_ms = []
+    for account in shipped.accounts:
+        if account.row.state != OPEN or not account.row.stored_by_show.get(show):
+            continue
+        file = shipped.files.get(str(account.segment))
+        if file and file.seconds:
+            first_ms, _ = min(file.seconds)
+            starts_ms.append(first_ms)
+    return starts_ms
 
 
 def _compare_segments(

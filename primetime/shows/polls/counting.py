@@ -38,21 +38,27 @@ class Count:
         *,
         only_votes: bool = False,
     ) -> None:
-        scan, kinds, places = Scan(poll, is_open, only_votes=only_votes), Counter[str](), poll.spec.votes_per_viewer
-        self.tally, self.faulty = Tally(dict.fromkeys(poll.spec.choices, 0)), FaultyVotes()
+        scan = Scan(poll, is_open, only_votes=only_votes)
+        faults = Counter[str]()
+        places = poll.spec.votes_per_viewer
+        self.tally = Tally(dict.fromkeys(poll.spec.choices, 0))
+        self.faulty = FaultyVotes()
         self.unverified_voters = dict.fromkeys(poll.spec.choices, 0)  # places without a counted vote, by last choice
         self.identities = scan.identities
-        self._opened_ms, self._voters = poll.window.opened_ms, 0
+        self._opened_ms = poll.window.opened_ms
+        self._voters = 0
         self._fields = {choice: f",{csv_field(choice)}," for choice in ("", *poll.spec.choices)}
         self._latest_fields = {choice: f",1{field}" for choice, field in self._fields.items()}  # of most rows
         columns = [f",{place}" if places > 1 else "" for place in range(places + 1)]
         self._row_ends = [(f",0{column}\n", f",1{column}\n") for column in columns]  # by place and `verified`
         header = f"{HEADER}{',place' if places > 1 else ''}\n".encode()
-        digest, compressor = sha256(header), isal_zlib.compressobj(1)
+        digest = sha256(header)
+        compressor = isal_zlib.compressobj(1)
         packed = bytearray(compressor.compress(header))
-        for part in scan.parts(hbase, periods, _other_broadcasts(hbase, poll) if is_open else ()):
+        other_shows = _other_broadcasts(hbase, poll) if is_open else ()
+        for part in scan.parts(hbase, periods, other_shows):
             if part.faulty:
-                kinds.update(vote[-1] for vote in part.faulty)
+                faults.update(vote[-1] for vote in part.faulty)
                 _weigh(part.faulty, part.receipts(), self.faulty)
             compiled = scan.usual.count(part.size, part.encoded, self._voters, self.tally, self.unverified_voters)
             rows, self._voters = compiled or self._add(part.receipts())
@@ -63,19 +69,19 @@ class Count:
         self.pieces = [bytes(packed[at : at + PIECE_BYTES]) for at in range(0, len(packed), PIECE_BYTES)]
         self._add_erased(hbase, poll)  # after the scan: a vote is noted before it is deleted
         if is_open:
-            self.tally.misnamed, self.tally.stray, self.tally.malformed = (
-                kinds[MISNAMED],
-                kinds[STRAY],
-                kinds[MALFORMED],
-            )
+            self.tally.misnamed = faults[MISNAMED]
+            self.tally.stray = faults[STRAY]
+            self.tally.malformed = faults[MALFORMED]
 
     def _add_erased(self, hbase: Hbase, poll: Poll) -> None:
-        votes = {
-            array("Q", digest)[0]: times for digest, times in erased_votes.read(hbase, poll.show, poll.name).items()
-        }
-        tally, window = self.tally, poll.window
+        erased = erased_votes.read(hbase, poll.show, poll.name)
+        votes = {array("Q", digest)[0]: times_ms for digest, times_ms in erased.items()}
+        tally = self.tally
+        window = poll.window
         tally.erased = 0
-        for digest in set(votes).difference(array("Q", self.identities)) if votes else ():
+        if not votes:
+            return
+        for digest in set(votes).difference(array("Q", self.identities)):
             if any(map(window.includes, votes[digest])):
                 tally.erased += 1
             elif max(votes[digest]) < window.opened_ms:
@@ -85,16 +91,31 @@ class Count:
 
     def _add(self, receipts: Iterable[Receipt]) -> tuple[bytes, int]:
         """Count the votes of some voters like core/votes.c. Returns their rows, and the number of voters so far."""
-        tally, votes, fields, voter, rows = self.tally, self.tally.votes, self._fields, self._voters, []
-        last_user, last_place, last_digest, recency, has_voted = None, 0, b"", 0, False
-        latest, ends = self._latest_fields, self._row_ends
+        # The loop runs for each vote, and local names are faster than attributes.
+        tally = self.tally
+        votes = self.tally.votes
+        fields = self._fields
+        latest = self._latest_fields
+        ends = self._row_ends
+        voter = self._voters
+        rows = []
+        last_user = None
+        last_place = 0
+        last_digest = b""
+        recency = 0
+        has_voted = False
         unverified: dict[tuple[int, int], str] = {}  # (voter, place) → choice
         for _, user, place, _, _, choice, digest, in_time, received_ms, verified in receipts:
             if user != last_user:
-                last_user, last_place, recency, has_voted = user, place, 1, False
                 voter += 1
+                last_user = user
+                last_place = place
+                recency = 1
+                has_voted = False
             elif place != last_place:
-                last_place, recency, has_voted = place, 1, False
+                last_place = place
+                recency = 1
+                has_voted = False
             elif digest == last_digest:  # the phone has repeated it
                 continue
             else:
@@ -126,16 +147,18 @@ class Count:
 
 def sample_faulty(hbase: Hbase, poll: Poll, is_open: IsOpen, sample: Sample) -> tuple[Tally, FaultyVotes, bool]:
     """The votes and the faulty votes so far, and whether they are projected from a part. Raises HbaseUnavailable."""
-    scan, votes, found = Scan(poll, is_open, sample), Counter(dict.fromkeys(poll.spec.choices, 0)), FaultyVotes()
+    scan = Scan(poll, is_open, sample)
+    votes = Counter(dict.fromkeys(poll.spec.choices, 0))
+    faulty = FaultyVotes()
     for part in scan.parts(hbase, [poll.window[:2]], _other_broadcasts(hbase, poll)):
         receipts = part.receipts()
         votes.update(choice for _, _, choice in _counted_votes(receipts).values())
-        _weigh(part.faulty, receipts, found)
-    counted, gains, losses = (
-        {choice: round(number / scan.share) for choice, number in numbers.items()}
-        for numbers in (votes, found.gains, found.losses)
-    )
-    return Tally(counted), FaultyVotes(gains, losses), scan.share < 1
+        _weigh(part.faulty, receipts, faulty)
+
+    def project(numbers: dict[str, int]) -> dict[str, int]:
+        return {choice: round(number / scan.share) for choice, number in numbers.items()}
+
+    return Tally(project(votes)), FaultyVotes(project(faulty.gains), project(faulty.losses)), scan.share < 1
 
 
 def _counted_votes(receipts: Sequence[Receipt]) -> dict[tuple[str, int], tuple[int, str, str]]:

@@ -124,10 +124,10 @@ def _count_stored(stores: Stores, poll: Poll, since_ms: int, until_ms: int) -> s
     """The valid votes that HBase has from a period, one for each viewer and place, in words."""
     try:
         parts = by_voter(stores.hbase, poll, [(since_ms, until_ms)])
-        voters = (
-            {(user, place) for _, user, place, _, _, choice, *_, verified in part if choice and verified}
-            for part in parts
-        )
-        return plural(sum(map(len, voters)), "vote")
+        votes = 0
+        for part in parts:
+            valid = ((user, place) for _, user, place, _, _, choice, *_, verified in part if choice and verified)
+            votes += len(set(valid))
+        return plural(votes, "vote")
     except PrimetimeError:  # a slow scan must not prevent the order
         return "an unknown number of votes"

@@ -28,17 +28,21 @@ _IDENTITY_KEYS = ("show", "poll", "recorded_ms", "ballots_sha256")  # of a resul
 def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Path, zone: tzinfo = UTC) -> Path:
     """Write the files into the folder `output`, or beside it if it names the page. Returns the page's path."""
     page = output if output.suffix.lower() in (".html", ".htm") else output / "result.html"
-    folder, result = page.parent, standing.poll.result
+    folder = page.parent
+    result = standing.poll.result
     assert result
     outputs.warn_of_suffix(output, "a folder", "a browser can print its result.html as a PDF")
     texts = _render_files(standing, brand, page.name, zone)
     digests = {name: sha256(text.encode()).hexdigest() for name, text in texts.items()}
     digests["ballots.csv"] = result.ballots_sha256
     texts["SHA256SUMS"] = "".join(f"{digest}  {name}\n" for name, digest in sorted(digests.items()))
-    present, own = read_json(folder / "result.json"), standing.to_json()
+    present = read_json(folder / "result.json")
+    own = standing.to_json()
     is_same = isinstance(present, dict) and all(present.get(key) == own[key] for key in _IDENTITY_KEYS)
-    if not is_same and (taken := [name for name in ("ballots.csv", *texts) if (folder / name).exists()]):
-        raise UsageError(f"{folder / taken[0]} exists, and is not of this result", hint="choose a new folder")
+    if not is_same:
+        existing = [name for name in ("ballots.csv", *texts) if (folder / name).exists()]
+        if existing:
+            raise UsageError(f"{folder / existing[0]} exists, and is not of this result", hint="choose a new folder")
     try:
         outputs.make_folder(folder)
         with TemporaryDirectory(prefix=".poll-", dir=folder) as scratch:

@@ -39,7 +39,10 @@ class Stores:
         client: redis.Redis | None,
         runs_beside: Callable[[Poll, str], bool] = lambda poll, name: False,
     ) -> None:
-        self.show, self.client, self._connect, self._runs_beside = show, client, connect, runs_beside
+        self.show = show
+        self.client = client
+        self._connect = connect
+        self._runs_beside = runs_beside
         self.failures: dict[str, str] = {}
         self.copies: dict[str, Records] = {}  # of the stores that could be read
         self.needs_refill = False  # live counts were deleted, or followed other times

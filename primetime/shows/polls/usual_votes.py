@@ -13,7 +13,11 @@ from primetime.storage.polls.records import Poll, Tally
 
 PARTITIONS = 1024  # with a million votes, one fits in the CPU cache
 _KEY_MASK = (1 << 30) - 1  # Python compares integers of 30 bits fastest
-_NAME_BYTES, _VOTE_WORDS, _RECEIPT_WORDS, _ROW_BYTES = 65, 12, 22, 200  # as in votes.c
+# These sizes are those of votes.c.
+_NAME_BYTES = 65
+_VOTE_WORDS = 12
+_RECEIPT_WORDS = 22
+_ROW_BYTES = 200
 _UNCOUNTED = ("invalid", "early", "late", "unverified", "replaced")  # likewise
 
 

@@ -141,7 +141,8 @@ class Occasion:
 
     def coming_evenings(self, *, only_stated: bool = True) -> list[evening.Evening]:
         """The needs of the broadcast and of those beside it. One that has begun has taken a part of its room."""
-        coming = {each.name: each.show for at in self.instants() for each in self.on_air(at) if self.now < each.begins}
+        on_air = [broadcast for instant in self.instants() for broadcast in self.on_air(instant)]
+        coming = {broadcast.name: broadcast.show for broadcast in on_air if self.now < broadcast.begins}
         shows = (show for show in coming.values() if show.events or not only_stated)
         return [evening.size_evening(show, self.declared.votes_in_all_polls) for show in shows]
 
@@ -214,7 +215,8 @@ def broadcast_of(topology: Topology, name: str, now: datetime) -> Broadcast | No
         raise UsageError(f"{topology.name} declares no show {name}", hint=hint)
     until = max(now + _HORIZON, shows[0].start.replace(tzinfo=now.tzinfo) + _WEEK)
     coming = schedule.broadcasts(shows, now, until)
-    if found := next((each for each in coming if name in (each.name, each.show.name)), None):
-        return found
+    for broadcast in coming:
+        if name in (broadcast.name, broadcast.show.name):
+            return broadcast
     hint = f"the next broadcast is {coming[0].name}" if coming else f"give it a new start in {topology.given}"
     raise UsageError(f"{name} is over, or is not in the calendar", hint=hint)

@@ -67,13 +67,17 @@ class Way:
         return listed(f"{name} leads to {', '.join(sorted(at))}" for name, at in found.items())
 
     def certificate(self) -> str:
-        occasion, declared = self.occasion, self.occasion.declared
+        occasion = self.occasion
+        declared = occasion.declared
         if not declared.has_https:
             raise NotChecked(f"the collectors have no HTTPS, which apps on phones need ({page('run/https.md')})")
-        ends, chains = dict(self.certificates_end()), list[list[x509.Certificate]]()
-        for host, port in (addresses := self._public()):
+        ends = dict(self.certificates_end())
+        chains = list[list[x509.Certificate]]()
+        addresses = self._public()
+        for host, port in addresses:
             timeout_at = time.monotonic() + serving.HANDSHAKE_S
-            if not (chain := serving.served_chain(host, port)):
+            chain = serving.served_chain(host, port)
+            if not chain:
                 if time.monotonic() >= timeout_at:
                     self._silent.add((host, port))
                 raise PrimetimeError(f"{host}:{port} presents no certificate", self._hint_for_silence())
@@ -85,8 +89,10 @@ class Way:
         where, end = min(ends.items(), key=lambda each: each[1])
         check_expiry(occasion, where, end, chains)
         evidence = f"valid until {end:%Y-%m-%d %H:%M} UTC, at {listed(f'{host}:{port}' for host, port in addresses)}"
-        if doubts := list(dict.fromkeys(doubt for chain in chains for doubt in self._doubts(chain) if doubt)):
-            raise Warned(evidence, listed(each.message for each in doubts), listed(each.hint for each in doubts))
+        all_doubts = [doubt for chain in chains for doubt in self._doubts(chain)]
+        doubts = list(dict.fromkeys(filter(None, all_doubts)))
+        if doubts:
+            raise Warned(evidence, listed(doubt.message for doubt in doubts), listed(doubt.hint for doubt in doubts))
         return evidence
 
     def _doubts(self, chain: list[x509.Certificate]) -> list[Problem | None]:
@@ -134,7 +140,8 @@ class Way:
             raise NotChecked("the topology lacks a collector, a shipper or HBase")
         addresses = self._public()
         entrances = [probe.Entrance(*address, *self.credentials(address)) for address in addresses]
-        if silent := [str(entrance) for entrance in entrances if (entrance.host, entrance.port) in self._silent]:
+        silent = [str(entrance) for entrance in entrances if (entrance.host, entrance.port) in self._silent]
+        if silent:
             raise PrimetimeError(f"{listed(silent)} does not answer", self._hint_for_silence())
         sender = self.sender()
         with closing(sender.hbase):
@@ -188,23 +195,29 @@ class Way:
 
 
 def check_certificate(occasion: Occasion, host: str, served: x509.Certificate, names: Collection[str]) -> None:
-    """PrimetimeError if it lacks one of the names, or is not valid yet."""
+    """Raise PrimetimeError if the certificate lacks one of the names, or is not valid yet."""
     hint = _hint_to_replace(occasion)
-    if lacking := [name for name in names if not _is_covered(name, pem.names_of(served))]:
+    lacking = [name for name in names if not _is_covered(name, pem.names_of(served))]
+    if lacking:
         raise PrimetimeError(f"the certificate at {host} is not for {', '.join(lacking)}", hint)
     if served.not_valid_before_utc > occasion.now:
         raise PrimetimeError(f"the certificate at {host} is not valid yet", hint)
 
 
 def check_expiry(occasion: Occasion, where: str, end: datetime, chains: list[list[x509.Certificate]]) -> None:
-    """PrimetimeError if `end` comes before the show's. It names the member of the chains that ends then."""
+    """Raise PrimetimeError if `end` comes before the show's. It names the member of the chains that ends then."""
     until = occasion.broadcast.until if occasion.broadcast else occasion.now + WITHOUT_START
-    if end <= until:
-        when = "before the show's end" if occasion.broadcast else "within a day"
-        ending = (chain for chain in chains if end == min(member.not_valid_after_utc for member in chain))
-        what, date = next(map(pem.first_to_expire, ending), "the certificate"), f"{end:%Y-%m-%d %H:%M} UTC"
-        expiry = f"expired on {date}" if end <= occasion.now else f"expires on {date}, {when}"
-        raise PrimetimeError(f"{what} at {where} {expiry}", _hint_to_replace(occasion))
+    if end > until:
+        return
+    subject = "the certificate"
+    for chain in chains:
+        if end == min(member.not_valid_after_utc for member in chain):
+            subject = pem.first_to_expire(chain)
+            break
+    when = "before the show's end" if occasion.broadcast else "within a day"
+    date = f"{end:%Y-%m-%d %H:%M} UTC"
+    expiry = f"expired on {date}" if end <= occasion.now else f"expires on {date}, {when}"
+    raise PrimetimeError(f"{subject} at {where} {expiry}", _hint_to_replace(occasion))
 
 
 def _hint_to_replace(occasion: Occasion) -> str:

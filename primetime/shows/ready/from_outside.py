@@ -134,8 +134,10 @@ class _Run:
         return self._inventory
 
     def _polls(self) -> str:
-        if self.topology.poll_specs and (down := [part for part in (HBASE, REDIS) if self._find_outage(part)]):
-            raise NotChecked(f"{', '.join(down)} was not read")
+        if self.topology.poll_specs:
+            down = [part for part in (HBASE, REDIS) if self._find_outage(part)]
+            if down:
+                raise NotChecked(f"{', '.join(down)} was not read")
         return list_polls(self._inventory, self.show)
 
     @cached_property
@@ -216,13 +218,15 @@ class _Run:
         if proof is None:
             raise NotApplicable("no group scales")
         if problems := proof.failed or proof.untried:
-            text, hints = listed(each.message for each in problems), listed(each.hint for each in problems)
+            text = listed(problem.message for problem in problems)
+            hints = listed(problem.hint for problem in problems)
             raise PrimetimeError(text, hints) if proof.failed else Warned("", text, hints)
         return listed(proof.passed)
 
     def _drift(self) -> str:
         """`plan` on EC2, then `verify --drift`."""
-        topology, warnings = self.topology, list[str]()
+        topology = self.topology
+        warnings = list[str]()
         if differences := provider_for(topology).differences_before(self.occasion.broadcast, warnings.append):
             raise PrimetimeError(
                 f"AWS differs: {listed(differences)}", f"review {topology.command('plan')}, and apply it"
@@ -231,19 +235,20 @@ class _Run:
         argument = self._inventory.topology.argument
         if self._find_outage(HBASE):  # the dry run would wait for it, and then take its tables for missing
             raise NotChecked(f"{HBASE} does not answer")
-        if silent := [name for name, state in self._inventory.down.items() if state == SILENT]:  # also for these
+        silent = [name for name, state in self._inventory.down.items() if state == SILENT]
+        if silent:  # the dry run would wait for these too
             raise NotChecked(f"{', '.join(silent)} cannot be read")
         report = converge(argument, dry=True, progress=self.progress)
         review = f"review {topology.command('verify', '--drift')}"
         if report.errors:
             raise PrimetimeError(listed(f"{each.host}: {each.operation} failed" for each in report.errors), review)
-        found = drift.drift(report.plan, exceptions, self.occasion.now.astimezone().date())
-        if found.differing:
-            differing = listed(f"{each.node}: {each.operation}" for each, _ in found.differing)
+        drifted = drift.drift(report.plan, exceptions, self.occasion.now.astimezone().date())
+        if drifted.differing:
+            differing = listed(f"{each.node}: {each.operation}" for each, _ in drifted.differing)
             raise PrimetimeError(f"not as declared: {differing}", f"{review}, then run {topology.command('converge')}")
         if report.down:
             raise NotChecked(f"{', '.join(report.down)} cannot be read; the other hosts are as declared")
-        accepted = f", except for {plural(len(found.accepted), 'accepted difference')}" if found.accepted else ""
+        accepted = f", except for {plural(len(drifted.accepted), 'accepted difference')}" if drifted.accepted else ""
         evidence = f"a converge would change nothing{accepted}"
         warnings += [f"{name} exists, but is not declared" for name in provider_for(topology).list_undeclared()]
         if warnings:

@@ -125,9 +125,13 @@ class Readiness:
 
     @property
     def counts(self) -> str:
-        others = [f"{len(lines)} {state}" for state in (FAILED, NOT_CHECKED) if (lines := self.having(state))]
-        others += [plural(len(self.warnings), "warning")] if self.warnings else []
-        return ", ".join([f"{plural(len(self.having(PASSED)), 'check')} passed", *others])
+        counts = [f"{plural(len(self.having(PASSED)), 'check')} passed"]
+        for state in (FAILED, NOT_CHECKED):
+            if lines := self.having(state):
+                counts.append(f"{len(lines)} {state}")
+        if self.warnings:
+            counts.append(plural(len(self.warnings), "warning"))
+        return ", ".join(counts)
 
     def local(self, moment: datetime) -> str:
         """A time in the show's zone."""

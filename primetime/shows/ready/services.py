@@ -68,16 +68,21 @@ def _judge_ledger(inventory: Inventory, progress: Progress) -> Verdict:
 
 def check_counts(inventory: Inventory, wait_s: float) -> str:
     """Run it after the burst. Probes are not counted, but they move Redis' positions, which a full Redis refuses."""
-    client, spools = _redis(inventory), spool_survey.survey(inventory, {})
+    client = _redis(inventory)
+    spools = spool_survey.survey(inventory, {})
     if not spools:
         raise NotChecked("the topology has no shipper")
-    if troubles := [spool.trouble for spool in spools if spool.trouble]:
+    troubles = [spool.trouble for spool in spools if spool.trouble]
+    if troubles:
         raise NotProved(listed(troubles))
-    waiting = [(spool.node, name) for spool in spools for name, segment in spool.segments.items() if segment.events]
+    waiting = []
+    for spool in spools:
+        waiting += [(spool.node, name) for name, segment in spool.segments.items() if segment.events]
     with translate_redis_errors():
         client.ping()
         for _ in attempts(wait_s, POLL_S):
-            if not (waiting := [(node, name) for node, name in waiting if not _has_reached(client, name)]):
+            waiting = [(node, name) for node, name in waiting if not _has_reached(client, name)]
+            if not waiting:
                 return f"Redis keeps up with {plural(len(spools), 'spool')}"
     nodes = listed(sorted({node for node, _ in waiting}))
     hint = f"run {inventory.topology.command('verify', '--role', 'shipper')}"

@@ -16,9 +16,10 @@ def check(occasion: Occasion, send: Callable[[], list[Trial]]) -> str:
     if not routes.channels and not routes.has_heartbeat:
         raise NotChecked(f"the topology has no channel for alerts ({page('run/monitoring.md')})")
     trials = send()
-    if problems := [f"{each.channel}: {each.problem}" for each in trials if each.problem]:
+    problems = [f"{trial.channel}: {trial.problem}" for trial in trials if trial.problem]
+    if problems:
         hint = (
             f"correct the channel's secret ({page('run/monitoring.md')}), then run {occasion.command('notify', 'test')}"
         )
         raise PrimetimeError(f"not accepted by {listed(problems)}", hint)
-    return f"accepted by {', '.join(each.channel for each in trials)}"
+    return f"accepted by {', '.join(trial.channel for trial in trials)}"

@@ -15,8 +15,12 @@ from primetime.shows.report.prometheus import Series
 from primetime.shows.report.time_range import Window
 from primetime.shows.report.timeline import Mark
 
-WIDTH, HEIGHT, LEFT, TOP = 860, 180, 64, 14
-ROWS, COLUMNS = 4, 8
+WIDTH = 860
+HEIGHT = 180
+LEFT = 64
+TOP = 14
+ROWS = 4
+COLUMNS = 8
 LABEL_WIDTH = 16
 GAP = 3.0  # a line is interrupted after this many steps without a value
 SPANS_S = (10, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 28800)  # possible distances between time labels
@@ -59,11 +63,12 @@ def chart(
     """A drawing of named series. `marks_s`: starts of rehearsals in seconds since the beginning of the window."""
     most = max((value for _, each in series for _, value in each.points), default=0.0)
     top = rounded_up(most)
-    lines = [
-        Line(label, _path(each, window.seconds, top, step_s), _text(max(value for _, value in each.points)), look)
-        for look, (label, each) in enumerate(series)
-        if each.points
-    ]
+    lines = []
+    for look, (label, curve) in enumerate(series):
+        if curve.points:
+            path = _path(curve, window.seconds, top, step_s)
+            peak = max(value for _, value in curve.points)
+            lines.append(Line(label, path, _text(peak), look))
     rows = [(TOP + HEIGHT * (1 - row / ROWS), _text(top * row / ROWS)) for row in range(ROWS + 1)]
     places = [round(LEFT + at / window.seconds * WIDTH, 1) for at in marks_s]
     return Chart(name, lines, rows, _columns(window), places)

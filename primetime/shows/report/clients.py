@@ -30,22 +30,30 @@ class Group:
 
 def groups(prometheus: Prometheus, window: Window, *labels: str) -> list[Group]:
     """The window's reports by `labels`, those with the most reports first. Empty if no client has reported."""
-    span_s, by = max(window.seconds, MIN_SPAN_S), ", ".join(labels)
+    span_s = max(window.seconds, MIN_SPAN_S)
+    by = ", ".join(labels)
 
     def at_end(expression: str) -> dict[tuple[str, ...], int]:
-        found = prometheus.over(expression, Window(window.until, window.until, window.why), 1)
-        return {tuple(each.labels[name] for name in labels): round(each.points[0][1]) for each in found if each.points}
+        values = {}
+        for series in prometheus.over(expression, Window(window.until, window.until, window.why), 1):
+            if series.points:
+                key = tuple(series.labels[name] for name in labels)
+                values[key] = round(series.points[0][1])
+        return values
 
     def total(name: str) -> dict[tuple[str, ...], int]:
         return at_end(f"sum by ({by}) (increase({PREFIX}{name}_total[{span_s:.0f}s])) > 0")
 
-    if not (reports := total("reports")):
+    reports = total("reports")
+    if not reports:
         return []
-    slow, troubles = at_end(_slow_ms(by, span_s)), [total(name) for name in TROUBLES]
-    found = [
-        Group(key, count, slow.get(key), *(each.get(key, 0) for each in troubles)) for key, count in reports.items()
-    ]
-    return sorted(found, key=lambda group: (-group.reports, group.labels))
+    slow = at_end(_slow_ms(by, span_s))
+    troubles = [total(name) for name in TROUBLES]
+    unsorted = []
+    for key, count in reports.items():
+        trouble_counts = [trouble.get(key, 0) for trouble in troubles]
+        unsorted.append(Group(key, count, slow.get(key), *trouble_counts))
+    return sorted(unsorted, key=lambda group: (-group.reports, group.labels))
 
 
 def notable(found: Sequence[Group], most: int) -> list[Group]:

@@ -45,13 +45,15 @@ def page(evening: ReportData, written: datetime, revision: str) -> str:
 def verdict(evening: ReportData, texts: Texts = ENGLISH) -> Summary:
     """The overall result. Only the ledger can prove it: rehearsals cover their own events, and curves prove nothing."""
     summary = _of_failed_rehearsals(evening, texts) or _of_ledger(evening, texts)
-    sentences, runs = [summary.sentence], [rehearsal.certificate for rehearsal in evening.rehearsals]
+    sentences = [summary.sentence]
+    runs = [rehearsal.certificate for rehearsal in evening.rehearsals]
     if runs and summary.good:
         acked = sum(run.acked for run in runs)
         sentences.append(texts("report.one_found" if acked == 1 else "report.all_found", acked=acked, count=len(runs)))
     if evening.uncounted:
         sentences.append(texts("report.uncounted", count=evening.uncounted))
-    if urgent := sorted({alert.name for alert in evening.fired or () if alert.severity == "page"}):
+    urgent = sorted({alert.name for alert in evening.fired or () if alert.severity == "page"})
+    if urgent:
         sentences.append(texts("report.paged" if evening.can_page else "report.not_paged", alerts=", ".join(urgent)))
     is_good = summary.good and (summary.proof.is_proved or not urgent)
     return replace(summary, sentence=" ".join(sentences), good=is_good)
@@ -59,7 +61,8 @@ def verdict(evening: ReportData, texts: Texts = ENGLISH) -> Summary:
 
 def _of_failed_rehearsals(evening: ReportData, texts: Texts) -> Summary | None:
     runs = [rehearsal.certificate for rehearsal in evening.rehearsals]
-    failed, missing = [run for run in runs if not run.passed], sum(run.missing for run in runs)
+    failed = [run for run in runs if not run.passed]
+    missing = sum(run.missing for run in runs)
     if not failed or (evening.totals and evening.totals.problems):  # a real loss comes first
         return None
     some_failed = texts("report.rehearsals_failed", failed=len(failed), count=len(runs))

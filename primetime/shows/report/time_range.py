@@ -48,27 +48,34 @@ def report_window(
 ) -> Window:
     """The requested period, or else the show's latest broadcast, or else the last day with rehearsals or `arrivals`.
 
-    UsageError if the period cannot be determined, or if it ends before it begins.
+    Raises UsageError if the period cannot be determined, or if it ends before it begins.
     """
     since, until = asked
     if since is not None or until is not None:
-        return _checked(
-            Window(since or (until or now) - timedelta(hours=1), until or now, texts("report.period_requested")), now
-        )
-    begun = [each for each in broadcasts if show in (each.name, each.show.name) and each.begins <= now]
+        until = until or now
+        since = since or until - timedelta(hours=1)
+        return _checked(Window(since, until, texts("report.period_requested")), now)
+    begun = [
+        broadcast
+        for broadcast in broadcasts
+        if show in (broadcast.name, broadcast.show.name) and broadcast.begins <= now
+    ]
     if begun:
-        last = max(begun, key=lambda each: each.begins)
+        last = max(begun, key=lambda broadcast: broadcast.begins)
         return Window(last.begins - BEFORE, min(last.until, now), texts("report.period_broadcast", name=last.name))
-    rehearsed, arrived = [start_of(certificate) for certificate in certificates], arrivals()
+    rehearsed = [start_of(certificate) for certificate in certificates]
+    arrived = arrivals()
     if not rehearsed and not arrived:
         raise UnknownPeriod(
             f"cannot determine when {show} took place: no broadcast, rehearsal or event of this name was found",
             hint=ADD_PERIOD,
         )
     day_before = max([*rehearsed, *arrived]) - timedelta(days=1)
-    rehearsed, arrived = ([moment for moment in moments if moment > day_before] for moments in (rehearsed, arrived))
+    rehearsed = [moment for moment in rehearsed if moment > day_before]
+    arrived = [moment for moment in arrived if moment > day_before]
     if rehearsed:
-        ends = max(rehearsed) + max(timedelta(seconds=each.stored_seconds or 0) for each in certificates) + AFTER
+        longest = max(timedelta(seconds=certificate.stored_seconds or 0) for certificate in certificates)
+        ends = max(rehearsed) + longest + AFTER
         if all(min(rehearsed) - BEFORE <= moment <= ends for moment in arrived):
             why = texts("report.period_rehearsals", count=len(rehearsed))
             return Window(min(rehearsed) - BEFORE, min(ends, now), why)
