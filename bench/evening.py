@@ -27,7 +27,7 @@ import yaml
 
 from bench import evening_costs, services
 from bench.fleet import Fleet
-from bench.poll import send
+from bench.poll_timing import send
 from bench.revisions import COMMAND_S, Side, revision, wait_until_quiet
 from bench.since import running
 from bench.slow_link import Link

@@ -20,7 +20,8 @@ from unittest.mock import patch
 import yaml
 
 from bench.outage_timing import Timing, suspended, time_command
-from bench.poll import FEW_VOTERS, send
+from bench.poll import FEW_VOTERS
+from bench.poll_timing import send
 from bench.revisions import Side, wait_until_quiet
 from bench.slow_link import Link
 from primetime.core import host_knowledge

@@ -1,7 +1,9 @@
 """Compares the shipper's CPU time for a burst with an earlier revision in the same run: `bench shipper 57ea3e3`.
 
 Both ship the same spool, in the collector's format, to a simulated RegionServer that discards everything, and to a real
-Redis. So only the shipper's own work is measured, and no cluster is needed.
+Redis. So only the shipper's own work is measured, and no cluster is needed. The events have the ids and positions of
+phones, and UUIDs as viewers. Each lane ships them without and with a list of forgotten viewers, of whom a tenth have an
+event in the spool.
 """
 
 from __future__ import annotations
@@ -16,23 +18,33 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from hashlib import blake2b
+from itertools import product
+from operator import truediv
 from pathlib import Path
+from uuid import UUID
 from zlib import crc32
 
+from bench import phones
 from bench.revisions import revision
-from primetime.artifacts import loops
 from primetime.core.console import table
+from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
 from primetime.machines.doctor import prerequisites
+from primetime.rehearsal.browsers import VIEWER
 from primetime.rehearsal.ids import new_run
 from primetime.rehearsal.plan import Burst, Plan
 from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
 
 GROUP = 1500  # about the number of events that a collector commits at once in a burst
 SEGMENT = 300_000
+SINKS = ("hbase", "redis")
+SIDES = ("earlier", "now")
+Took = dict[tuple[str, str, int], list[float]]  # (sink, side, forgotten viewers) → CPU seconds of each round
 
 # A client whose scans read the ledger rows that it has sent, since there is no gateway.
 HBASE = """
@@ -55,6 +67,7 @@ class Hbase(DirectHbase):
 # Runs with the code of either revision, so it imports released names: those of version 0.2, or else of 0.1.
 _SHIP = f"""
 import os, sys, time
+from contextlib import suppress
 from pathlib import Path
 sink, folder, where = sys.argv[1:]
 try:
@@ -74,6 +87,9 @@ import redis
 {HBASE}
 spool = Spool(Path(folder))
 if sink == "hbase":
+    with suppress(ImportError):  # as the lane does at its start
+        from primetime.agents.shipper.hbase_sink import keep_freed_memory
+        keep_freed_memory()
     hbase = Hbase("127.0.0.1", 1, user="shipper")
     server = Server("127.0.0.1", int(where))
     for name in ("events", "ledger", "deadletters", "evidence"):
@@ -81,6 +97,12 @@ if sink == "hbase":
     ships = HbaseSink(spool, hbase, batch_events=15_000)
 else:
     ships = RedisSink(spool, redis.Redis(unix_socket_path=where, decode_responses=True), batch_events=5000)
+if names := os.environ["FORGOTTEN"].split():
+    from primetime.agents.shipper.forgotten_cache import ForgottenCache
+    from primetime.storage.tables.forgotten import ForgottenViewers
+    salted = ForgottenViewers(b"production")
+    listed = ForgottenViewers(salted.salt, frozenset(map(salted.hash, names)))
+    setattr(ships, "_forgotten" if sink == "hbase" else "forgotten", ForgottenCache(lambda: listed, 3600))
 wanted, shipped = int(os.environ["EVENTS"]), 0
 began = time.process_time()
 while shipped < wanted:
@@ -89,22 +111,38 @@ print(time.process_time() - began)
 """
 
 
-def write_spool(folder: Path, events: int) -> None:
-    """Write the events of a rehearsal as sealed segments of one worker."""
+def uuid_of(number: int) -> str:
+    """The name of the viewer who sends this event."""
+    return str(UUID(bytes=blake2b(b"%d" % number, digest_size=16).digest()))
+
+
+def forgotten_among(events: int, count: int) -> list[str]:
+    """Names of `count` viewers, of whom every tenth has one of the events."""
+    with_event = [uuid_of(index * events // count) for index in range(0, count, 10)]
+    return with_event + phones.forgotten_names(count - len(with_event))
+
+
+def write_spool(folder: Path, events: int, delays_ms: int = phones.DELAYS_MS) -> None:
+    """Write the events of phones as sealed segments of one worker."""
     now_ms = time.time_ns() // 1_000_000
-    burst = Burst(new_run(now_ms), Plan("quiz-20261121", events, 5))
+    burst = phones.PhoneBurst(new_run(now_ms), Plan("quiz-20261121", events, 5), delays_ms)
     source = f"{ulid(now_ms, 1)}-w00"
     for number, first in enumerate(range(0, events, SEGMENT), 1):
         records, size = 0, 0
         until = min(events, first + SEGMENT)
         with (folder / f"{source}-{number:010d}.sealed").open("wb") as file:
             for begin in range(first, until, GROUP):
-                these = [burst.event(each) + b"\n" for each in range(begin, min(until, begin + GROUP))]
+                these = _lines(burst, range(begin, min(until, begin + GROUP)))
                 records += 1
                 payload = b"".join(these)
                 head = b"P1 %d %d %d %d " % (records, len(payload), len(these), now_ms)
                 size += file.write(head + b"%08x\n" % crc32(payload, crc32(head)) + payload)
             file.write(b"E1 %d %d %d\n" % (records, until - first, size))
+
+
+def _lines(burst: Burst, numbers: range) -> list[bytes]:
+    events = zip(numbers, burst.events(numbers), strict=True)
+    return [event.replace(VIEWER % number, uuid_of(number).encode()) + b"\n" for number, event in events]
 
 
 @contextmanager
@@ -156,17 +194,52 @@ def redis_server(folder: Path) -> Iterator[str]:
         process.wait()
 
 
-def cpu_s(code: Path, sink: str, spool: Path, where: str, events: int) -> float:
+def cpu_s(code: Path, sink: str, spool: Path, where: str, events: int, forgotten: Sequence[str]) -> float:
     """Return the CPU seconds of a revision's sink for a copy of the spool."""
     copy = spool.with_name("copy")
     shutil.copytree(spool, copy, copy_function=lambda source, target: Path(target).hardlink_to(source))
     try:
-        environment = {**os.environ, "PYTHONPATH": str(code), "EVENTS": str(events)}
+        variables = {"PYTHONPATH": str(code), "EVENTS": str(events), "FORGOTTEN": " ".join(forgotten)}
         command = [sys.executable, "-B", "-c", _SHIP, sink, str(copy), where]
-        done = subprocess.run(command, env=environment, cwd=code, check=True, capture_output=True, text=True)
+        done = subprocess.run(command, env=os.environ | variables, cwd=code, capture_output=True, text=True)
+        if done.returncode:
+            raise PrimetimeError(f"the {sink} lane of {code} failed: {done.stderr[-1000:]}")
         return float(done.stdout)
     finally:
         shutil.rmtree(copy)
+
+
+def _build_library(code: Path) -> None:
+    """Fill the cache with a revision's compiled loops, if it has any. Without them its lanes would be slower."""
+    if (code / "primetime/artifacts/loops.py").exists():
+        command = [sys.executable, "-B", "-c", "from primetime.artifacts import loops; loops.ensure()"]
+        subprocess.run(command, env=os.environ | {"PYTHONPATH": str(code)}, cwd=code, check=True)
+
+
+def measure(codes: Mapping[str, Path], spool: Path, events: int, lists: Sequence[list[str]], rounds: int) -> Took:
+    took: Took = defaultdict(list)
+    with region_server() as port:
+        for _, side, names in product(range(rounds), codes, lists):
+            took["hbase", side, len(names)].append(cpu_s(codes[side], "hbase", spool, port, events, names))
+            with redis_server(spool.parent) as path:
+                took["redis", side, len(names)].append(cpu_s(codes[side], "redis", spool, path, events, names))
+    return took
+
+
+def rows(took: Took, forgotten: int) -> Iterator[tuple[str, ...]]:
+    """Medians of the rounds. A ratio is the median of each round's own."""
+    for sink in SINKS:
+        for listed in sorted({0, forgotten}):
+            before, after = (took[sink, side, listed] for side in SIDES)
+            medians = (f"{statistics.median(each):.2f}" for each in (before, after))
+            yield f"{sink}, {listed:,} forgotten viewers: CPU s", *medians, _ratio(after, before), ""
+        if forgotten:
+            multiples = (_ratio(took[sink, side, forgotten], took[sink, side, 0]) for side in SIDES)
+            yield "  as a multiple of none", *multiples, "", "at most 1.15"
+
+
+def _ratio(values: Sequence[float], bases: Sequence[float]) -> str:
+    return f"{statistics.median(map(truediv, values, bases)):.2f}"
 
 
 def main() -> None:
@@ -174,31 +247,24 @@ def main() -> None:
     parser.add_argument("revision", help="the earlier revision, for example 57ea3e3")
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--rounds", type=int, default=3)
+    phones.add_options(parser)
     options = parser.parse_args()
     prerequisites.install(
         prerequisites.missing({"redis-server": "redis-server"}), lambda text: print(text, file=sys.stderr)
     )
-    loops.ensure()
-    took: dict[tuple[str, str], list[float]] = {}
+    lists: list[list[str]] = [[]]
+    if options.forgotten:
+        lists.append(forgotten_among(options.events, options.forgotten))
     with tempfile.TemporaryDirectory(prefix="primetime-bench-") as name:
-        scratch = Path(name)
-        spool = scratch / "spool"
+        spool = Path(name, "spool")
         spool.mkdir()
-        write_spool(spool, options.events)
-        with revision(options.revision, scratch) as earlier, region_server() as port:
-            for _ in range(options.rounds):
-                for side, code in (("earlier", earlier), ("now", REPO)):
-                    took.setdefault(("hbase", side), []).append(cpu_s(code, "hbase", spool, port, options.events))
-                    with redis_server(scratch) as path:
-                        took.setdefault(("redis", side), []).append(cpu_s(code, "redis", spool, path, options.events))
-    medians = {key: statistics.median(values) for key, values in took.items()}
-    for side in ("earlier", "now"):
-        medians["together", side] = medians["hbase", side] + medians["redis", side]
-    rows = []
-    for sink in ("hbase", "redis", "together"):
-        before, after = medians[sink, "earlier"], medians[sink, "now"]
-        rows.append((sink, f"{before:.2f}", f"{after:.2f}", f"{after / before:.2f}"))
-    print(table(rows, ("sink", f"CPU s at {options.revision}", "CPU s now", "ratio")))
+        write_spool(spool, options.events, options.delays_ms)
+        with revision(options.revision, Path(name)) as earlier:
+            codes = dict(zip(SIDES, (earlier, REPO), strict=True))
+            for code in codes.values():
+                _build_library(code)
+            took = measure(codes, spool, options.events, lists, options.rounds)
+    print(table(list(rows(took, options.forgotten)), ("lane", options.revision, "now", "ratio", "goal")))
 
 
 if __name__ == "__main__":

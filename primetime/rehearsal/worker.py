@@ -305,7 +305,7 @@ def _is_plain_204(data: bytes) -> bool:
     return data.startswith(b"HTTP/1.1 204") and data.endswith(b"\r\n\r\n") and b"lose" not in data
 
 
-def main() -> None:
+def main(read_assignment: Callable[[str], WorkerAssignment] = WorkerAssignment.from_json) -> None:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C is sent to the whole process group; end without a traceback
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     try:  # one file per connection; the default limit is often 1,024
@@ -313,7 +313,7 @@ def main() -> None:
     except (OSError, ValueError):  # macOS reports no hard limit, but has one
         resource.setrlimit(resource.RLIMIT_NOFILE, (MACOS_OPEN_MAX, most))
     gc.disable()  # requests make no reference cycles, and collections would pause the burst
-    generator = Generator(WorkerAssignment.from_json(sys.stdin.readline()), lifeline=sys.stdin.fileno())
+    generator = Generator(read_assignment(sys.stdin.readline()), lifeline=sys.stdin.fileno())
     print(generator.connect(), flush=True)
     start = float(sys.stdin.readline())
     tally = generator.send(start, report=lambda answered: print(answered, flush=True))

@@ -1,0 +1,228 @@
+"""Times one poll of phones on a running topology, from its first vote to its final result."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from functools import partial
+from pathlib import Path
+from threading import Event
+from typing import Any, NamedTuple
+
+import orjson
+
+from bench import phones, services
+from primetime.core.errors import PrimetimeError
+from primetime.core.paths import REPO, child_environment
+from primetime.inventory.hbase_client import hbase_of
+from primetime.inventory.live import live
+from primetime.inventory.model import Inventory
+from primetime.ledger import spool_survey
+from primetime.rehearsal import worker_pool
+from primetime.rehearsal.ids import new_run
+from primetime.rehearsal.plan import Burst, Plan
+from primetime.rehearsal.steady_phones import entrances_of
+from primetime.rehearsal.worker_messages import ACKED
+from primetime.rehearsal.worker_pool import Sender
+from primetime.shows.polls.count_jobs import COUNTING
+from primetime.storage.tables import forgotten
+from primetime.storage.tables.ledger import events_read
+from primetime.topology import load, series
+from primetime.workflows.forget import wait_for_shippers
+
+WATCH_EVERY_S = 0.2
+DEADLINE_S = 300  # of a request, on a busy machine
+REGIONSERVER = "hbase-regionserver"
+AT_ONCE = 10_000  # events that are created together for the expected result
+Row = tuple[str, str, str]  # measurement, value, goal
+
+
+class Timing(NamedTuple):
+    """Of one poll. CPU and memory are those of `poll result`. Times other than `accept_s` run from the last 204."""
+
+    accept_s: float
+    closed_s: float
+    shipped_s: float
+    counting_s: float | None  # when the count began; version 0.8.0 does not tell
+    final_s: float
+    cpu_s: float
+    memory_mb: float
+    storing_cpu_s: float  # of the RegionServers, from the first vote until all are stored; 0 except on local hosts
+    regionserver_cpu_s: float  # the same until the result
+
+    def rows(self, voters: int) -> list[Row]:
+        ready_s = max(self.shipped_s, self.closed_s)
+        counting_s = self.counting_s
+        storing_cpu_s = self.storing_cpu_s
+        return [
+            (f"{voters:,} votes accepted in", f"{self.accept_s:.2f} s", ""),
+            ("last 204 to final result", f"{self.final_s:.2f} s", ""),
+            ("  as a multiple of accepting", f"{self.final_s / self.accept_s:.2f}", "at most 2"),
+            ("  shipping", f"{self.shipped_s:.2f} s", ""),
+            ("  closing, meanwhile", f"{self.closed_s:.2f} s", ""),
+            ("  waiting after both", f"{counting_s - ready_s:.2f} s" if counting_s else "", ""),
+            ("  counting", f"{self.final_s - counting_s:.2f} s" if counting_s else "", ""),
+            ("poll result: CPU", f"{self.cpu_s:.2f} s", ""),
+            ("poll result: memory", f"{self.memory_mb:.0f} MB", "under 300 MB"),
+            ("RegionServer: CPU until the result", f"{self.regionserver_cpu_s:.2f} s" if storing_cpu_s else "", ""),
+            ("  votes stored per CPU second", f"{voters / storing_cpu_s:,.0f}" if storing_cpu_s else "", ""),
+        ]
+
+
+class Votes(NamedTuple):
+    """The load of a poll: each voter votes once."""
+
+    voters: int
+    within_s: float
+    delays_ms: int = phones.DELAYS_MS
+
+
+class Stored(NamedTuple):
+    """The monotonic time at which all votes were stored, and the RegionServers' CPU time so far."""
+
+    at: float
+    regionserver_cpu_s: float
+
+
+class Run(NamedTuple):
+    """A command's JSON, its resource usage, and the monotonic time of each line of its progress."""
+
+    answer: dict[str, Any]
+    usage: Any
+    progress: dict[str, float]
+
+
+@contextmanager
+def forgotten_viewers(topology: str, count: int, *, restarts_shippers: bool = False) -> Iterator[None]:
+    """Have invented viewers on the list during the block. A restarted shipper reads the list at once."""
+    if not count:
+        yield
+        return
+    inventory = live(load(topology))
+    names = phones.forgotten_names(count)
+    with closing(hbase_of(inventory)) as hbase:
+        listed = forgotten.add(hbase, inventory.topology.name, *names)
+    try:
+        if restarts_shippers:
+            for node in inventory.topology.in_group("shipper"):
+                spool_survey.restart(inventory, node.name)
+        elif not wait_for_shippers(inventory, listed, partial(print, file=sys.stderr)).is_proved:
+            raise PrimetimeError("a shipper does not have the list of forgotten viewers")
+        yield
+    finally:
+        with closing(hbase_of(inventory)) as hbase:
+            hbase.delete_rows(forgotten.TABLE, [forgotten.VIEWER + listed.hash(name) for name in names])
+
+
+def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
+    """Time `poll close` and `poll result --wait` as an operator runs them, from the last 204 on."""
+    inventory = live(load(topology))
+    show = series.rehearsal_show(inventory.topology)
+    poll = f"vote-{time.strftime('%H%M%S')}"
+    names = show, poll, "-t", topology
+    _command(code, "open", *names)
+    with _watching_ledger(inventory, show, votes.voters) as watch:
+        idle_cpu_s = _regionserver_cpu_s(inventory)
+        plan = Plan(show, votes.voters, votes.within_s, poll=poll, deadline_s=DEADLINE_S)
+        burst, first_sent, last_acked = send_as_phones(inventory, plan, votes.delays_ms)
+        before = services.cpu_ms(inventory.topology.name)
+        stored = watch()
+        _command(code, "close", *names)
+        closed_s = time.monotonic() - last_acked
+        final, usage, progress = _command(code, "result", *names, "--timeout", "10m")
+        final_s = time.monotonic() - last_acked
+        regionserver_cpu_s = _regionserver_cpu_s(inventory) - idle_cpu_s
+    if busiest := services.describe_since(inventory.topology.name, before):
+        print(f"CPU from the last 204 to the result: {busiest}", file=sys.stderr)
+    expected = _choices(Burst(burst.run, plan))  # phones have the same ones, and take longer to compute
+    if Counter(final["votes"]) != expected:
+        raise PrimetimeError(f"the result is {final['votes']}, but the votes were {dict(expected)}")
+    return Timing(
+        accept_s=last_acked - first_sent,
+        closed_s=closed_s,
+        shipped_s=stored.result().at - last_acked,
+        counting_s=progress[COUNTING] - last_acked if COUNTING in progress else None,
+        final_s=final_s,
+        cpu_s=usage.ru_utime + usage.ru_stime,
+        memory_mb=usage.ru_maxrss * 1024 / 1e6,
+        storing_cpu_s=stored.result().regionserver_cpu_s - idle_cpu_s,
+        regionserver_cpu_s=regionserver_cpu_s,
+    )
+
+
+def _choices(burst: Burst) -> Counter[str]:
+    choices = Counter[str]()
+    numbers = range(burst.plan.updates)
+    for first in numbers[::AT_ONCE]:
+        events = burst.events(numbers[first : first + AT_ONCE])
+        choices.update(orjson.loads(event)["data"]["choice"] for event in events)
+    return choices
+
+
+def _regionserver_cpu_s(inventory: Inventory) -> float:
+    return services.cpu_ms(inventory.topology.name)[REGIONSERVER] / 1000
+
+
+@contextmanager
+def _watching_ledger(inventory: Inventory, show: str, events: int) -> Iterator[Callable[[], Future[Stored]]]:
+    """Yield a function that starts to wait until so many further events are stored."""
+
+    def wait() -> Stored:
+        while sum(events_read(hbase, show).values()) < wanted and not ended.wait(WATCH_EVERY_S):
+            pass
+        return Stored(time.monotonic(), _regionserver_cpu_s(inventory))
+
+    with closing(hbase_of(inventory)) as hbase, ThreadPoolExecutor(1) as pool:
+        wanted = sum(events_read(hbase, show).values()) + events
+        ended = Event()
+        try:
+            yield lambda: pool.submit(wait)
+        finally:
+            ended.set()
+
+
+def send(inventory: Inventory, plan: Plan) -> tuple[Burst, float, float]:
+    """Send a rehearsal's events. Returns the burst, and the monotonic times of its first request and its last 204."""
+    return _send(inventory, Burst(new_run(time.time_ns() // 1_000_000), plan), ())
+
+
+def send_as_phones(inventory: Inventory, plan: Plan, delays_ms: int) -> tuple[Burst, float, float]:
+    """Like `send`, with the ids and positions of phones."""
+    burst = phones.PhoneBurst(new_run(time.time_ns() // 1_000_000), plan, delays_ms)
+    return _send(inventory, burst, [phones.sender()])
+
+
+def _send(inventory: Inventory, burst: Burst, senders: Sequence[Sender]) -> tuple[Burst, float, float]:
+    entrances = entrances_of(inventory, burst.plan.show)
+    addresses = [(entrance.host, entrance.port) for entrance in entrances]
+    first = entrances[0]
+    sent = worker_pool.send(burst, addresses, lambda _: None, first.trust, first.token, remote=senders)
+    if sent.outcomes.count(ACKED) != burst.plan.requests or sent.first_sent is None or sent.last_acked is None:
+        raise PrimetimeError("some events were not acknowledged, so there is no result")
+    return burst, sent.first_sent, sent.last_acked
+
+
+def _command(code: Path, *words: str) -> Run:
+    """Run `primetime poll WORDS` of a revision."""
+    command = [sys.executable, "-m", "primetime", "poll", *words, "--json"]
+    environment, folder = (
+        (child_environment(), None) if code == REPO else (os.environ | {"PYTHONPATH": str(code)}, code)
+    )
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, cwd=folder, text=True
+    ) as process:
+        assert process.stdout and process.stderr
+        progress = {line.strip(): time.monotonic() for line in process.stderr}
+        sys.stderr.writelines(f"{line}\n" for line in progress)
+        output = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+    if status:
+        raise PrimetimeError(f"poll {words[0]} failed: {output[-1000:]}")
+    return Run(json.loads(output.splitlines()[-1]), usage, progress)
