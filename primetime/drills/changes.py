@@ -54,7 +54,9 @@ class Changes:
     """Faults and changes of one cluster. Methods raise PrimetimeError."""
 
     def __init__(self, inventory: Inventory, state: StateFile, progress: Progress) -> None:
-        self.control, self._state, self._progress = ClusterControl(inventory), state, progress
+        self.control = ClusterControl(inventory)
+        self._state = state
+        self._progress = progress
         self._commands = OwnCommands(self.control.identity)
 
     def kill(self, host: str) -> None:
@@ -117,22 +119,24 @@ class Changes:
     def repair_all(self) -> list[str]:
         """Revert all faults and sizes, and describe each repair. A repair that fails does not stop the others."""
         repairs = {"start": self.start, "plug": self.plug, "empty": self.empty, "remove": self.remove}
-        hosts, done, problems = {node.name for node in self.control.inventory.topology.nodes}, [], []
-        for verb, what in sorted(self._state.broken, key=lambda broken: list(_REPAIRS).index(broken[0])):
-            self._progress(f"repairing {what}")
+        hosts = {node.name for node in self.control.inventory.topology.nodes}
+        repaired = []
+        problems = []
+        for verb, target in sorted(self._state.broken, key=lambda broken: list(_REPAIRS).index(broken[0])):
+            self._progress(f"repairing {target}")
             try:
                 if verb == "scale":
-                    size = GroupSize.decode(what)
+                    size = GroupSize.decode(target)
                     self._command("scale", size.group, str(size.members))
-                elif what in hosts or verb == "remove":  # otherwise the host was replaced or removed
-                    repairs[verb](what)
-                self._state.remove((verb, what))
-                done.append(_REPAIRS[verb].format(what))
+                elif target in hosts or verb == "remove":  # otherwise the host was replaced or removed
+                    repairs[verb](target)
+                self._state.remove((verb, target))
+                repaired.append(_REPAIRS[verb].format(target))
             except PrimetimeError as error:
-                problems.append(f"{what} was not repaired: {error}")
+                problems.append(f"{target} was not repaired: {error}")
         if problems:
             raise PrimetimeError("; ".join(problems), hint="the next drill tries again")
-        return done
+        return repaired
 
     def _break(self, by_driver: Callable[[str], None], script: str, host: str) -> None:
         if self.control.cannot_break:
@@ -153,8 +157,8 @@ class Changes:
     def _run(self, host: str, script: str) -> None:
         self.control.inventory.host(host).run(script)
 
-    def _command(self, *words: str) -> None:
-        self._commands.run(list(words), self.control.inventory.topology.argument, self._progress, codes=(0,))
+    def _command(self, *arguments: str) -> None:
+        self._commands.run(list(arguments), self.control.inventory.topology.argument, self._progress, codes=(0,))
 
 
 @contextmanager

@@ -76,7 +76,8 @@ def longest_pause(times: Times, since: float, now: float) -> tuple[float, float,
     """(seconds, start, whether it has ended) of the longest time from sending an event until it, or a later one, came
     through. So a few events that wait on a dead collector are no pause while the others flow.
     """
-    longest, through = (0.0, since, True), math.inf
+    longest = (0.0, since, True)
+    through = math.inf
     for sent_at, done_at in reversed(times):
         through = min(through, done_at or math.inf)
         if through > since:
@@ -89,9 +90,10 @@ def _resumes(seen: Observations, limit_s: float, times: Callable[[], Times]) -> 
     """Wait until a new event has come through, or until a pause is too long."""
     asked = time.monotonic()
     while True:
-        now, found = time.monotonic(), times()
-        seconds, began, has_ended = longest_pause(found, seen.zero, now)
-        if seconds > limit_s or any(done_at for sent_at, done_at in found if sent_at > asked):
+        now = time.monotonic()
+        events = times()
+        seconds, began, has_ended = longest_pause(events, seen.zero, now)
+        if seconds > limit_s or any(done_at for sent_at, done_at in events if sent_at > asked):
             measured = f"the longest pause was {seconds:.2f} s, from {clock(began - seen.zero)} on"
             return _verdict(seconds <= limit_s, measured + ("" if has_ended else ", and had not ended"))
         waiting.pause(0.2)
@@ -138,12 +140,13 @@ def _new_alerts(seen: Observations) -> list[tuple[float, str]]:
     """(monotonic time, name and host) of the alerts that began to fire in this scenario, also if they have ended."""
     assert seen.cluster.prometheus
     window = _window(seen)
-    step, found = step_s(window, 1), []
+    step = step_s(window, 1)
+    alerts = []
     for series in seen.cluster.prometheus.over('ALERTS{alertstate="firing",severity!="none"}', window, step):
         steps = {round(at / step) for at, _ in series.points}
         name = " on ".join(series.labels[label] for label in ("alertname", "node") if label in series.labels)
-        found += [(seen.zero + number * step, name) for number in steps if number and number - 1 not in steps]
-    return sorted(found)
+        alerts += [(seen.zero + number * step, name) for number in steps if number and number - 1 not in steps]
+    return sorted(alerts)
 
 
 def none_is_missing(seen: Observations, duration: float = STORED_S) -> str:
@@ -155,10 +158,10 @@ def none_is_missing(seen: Observations, duration: float = STORED_S) -> str:
 
         def read() -> list[str]:
             missing = seen.phones.missing(hbase)
-            for found, numbers in stored:
-                if found.missing(numbers):
-                    found.read(hbase)
-                missing += [event_id(found.burst.run_bytes, number).decode() for number in found.missing(numbers)]
+            for in_store, numbers in stored:
+                if in_store.missing(numbers):
+                    in_store.read(hbase)
+                missing += [event_id(in_store.burst.run_bytes, number).decode() for number in in_store.missing(numbers)]
             return missing
 
         while True:

@@ -17,7 +17,8 @@ from primetime.shows.report.prometheus import Prometheus
 from primetime.storage.hbase import Hbase
 
 RECOVERY_S = 600.0  # for a cluster to work again after a repair; phones repeat a request as long
-LOOK_UP_S, READ_S = 5.0, 60.0  # a look-up that hangs at a dead host can lengthen a measured pause by its timeout
+LOOK_UP_S = 5.0  # a look-up that hangs at a dead host can lengthen a measured pause by its timeout
+READ_S = 60.0
 
 
 @dataclass(frozen=True)
@@ -36,12 +37,14 @@ class Cluster:
 def connect(current: Callable[[], Inventory], show: str) -> Cluster:
     """Connections that follow the `current` inventory. Broken hosts stay in it, since they may return at any time."""
     inventory = current()
-    topology, known = inventory.topology, entrances_of(inventory, show)
+    topology = inventory.topology
+    known = entrances_of(inventory, show)
 
     def entrances() -> list[Entrance]:
         nonlocal inventory, known
         if (now := current()) is not inventory:
-            inventory, known = now, entrances_of(now, show)
+            inventory = now
+            known = entrances_of(now, show)
         return [replace(each, token=phones.token(topology, show)) for each in known]
 
     watching = inventory.endpoint("monitoring", "prometheus") if topology.in_group("monitoring") else None

@@ -104,7 +104,8 @@ class _Source:
         return f"{self.file}:{node['location']['line'] + below - self.added}"
 
     def syntax_error(self, error: ParserException) -> Problem:
-        where, problem = self.at({"location": error.location}), str(error).partition("): ")[2]
+        where = self.at({"location": error.location})
+        problem = str(error).partition("): ")[2]
         if problem.startswith("unexpected end"):
             return Problem(f"{self.file} ends too early", 'close each """, and write a scenario after each tag')
         if not problem.startswith("expected"):
@@ -150,17 +151,22 @@ def _step(compiled: Any, written: Any, source: _Source) -> Step:
 
 def _contradictions(scenario: Scenario) -> Iterator[Problem]:
     """Steps that cannot work in this order."""
-    states, latest_s, kinds = set[tuple[str, str]](), 0, [step.definition.kind for step in scenario.steps]
+    states = set[tuple[str, str]]()
+    latest_s = 0
+    kinds = [step.definition.kind for step in scenario.steps]
     if all(kind.is_action for kind in kinds):
         yield Problem(f"{scenario.where}: this scenario checks nothing", "add: Then no acknowledged event is missing")
     for number, step in enumerate(scenario.steps):
-        definition, host = step.definition, step.values.get("host", "")
+        definition = step.definition
+        host = step.values.get("host", "")
         subject = host or "a collector"
         if (definition.begins, host) in states:
             yield Problem(f"{step.where}: {subject} is already {definition.begins} here")
         if definition.ends and (definition.ends, host) not in states:
             yield Problem(f"{step.where}: {subject} is not {definition.ends} here")
-        states = (states | {(definition.begins, host)} if definition.begins else states) - {(definition.ends, host)}
+        if definition.begins:
+            states.add((definition.begins, host))
+        states.discard((definition.ends, host))
         if step.at_s is not None and step.at_s < latest_s:
             yield Problem(f"{step.where}: {clock(step.at_s)} comes after {clock(latest_s)}", "sort steps by time")
         latest_s = max(latest_s, step.at_s or 0)
@@ -168,9 +174,8 @@ def _contradictions(scenario: Scenario) -> Iterator[Problem]:
             yield Problem(f"{step.where}: one machine cannot send {events:,} events", f"choose at most {MAX_EVENTS:,}")
         if step.values.get("start", 0) >= step.values.get("end", 1):
             yield Problem(f"{step.where}: this part of the show does not end after its start")
-        if definition.run is checks.last_action_takes and not {Kind.FAULT, Kind.CHANGE, Kind.POLL} & set(
-            kinds[:number][-1:]
-        ):
+        follows_action = number > 0 and kinds[number - 1] in (Kind.FAULT, Kind.CHANGE, Kind.POLL)
+        if definition.run is checks.last_action_takes and not follows_action:
             yield Problem(f"{step.where}: nothing to measure", "write this step directly after a fault or a change")
         poll = step.values.get("poll")
         before = {earlier.definition.run for earlier in scenario.steps[:number] if earlier.values.get("poll") == poll}

@@ -30,7 +30,8 @@ def similarity(text: str, template: str) -> float:
     text = sentences.normalised(text)
     if _HOST.search(text) and "{host}" not in template:
         return 0
-    given, wanted = _words(text), _words(re.sub(r"\[.*?\]|\{\w+\}", "", template))
+    given = _words(text)
+    wanted = _words(re.sub(r"\[.*?\]|\{\w+\}", "", template))
     shared = sum(word in given or _is_misspelt(word, given) for word in wanted)
     return (shared + sum(word in given for word in wanted) / 100) * 2 / (len(given) + len(wanted))
 
@@ -49,8 +50,8 @@ def adapted(example: str, text: str) -> str:
 def _words(text: str) -> set[str]:
     """Times, numbers and names of hosts say little about the step that is meant."""
     text = re.sub(r"\S*\d\S*", "", text)
-    for pattern, words in _SYNONYMS.items():
-        text = re.sub(rf"\b(?:{pattern})\b", words, text)
+    for pattern, replacement in _SYNONYMS.items():
+        text = re.sub(rf"\b(?:{pattern})\b", replacement, text)
     return set(re.findall(r"[a-z]+", _FILLERS.sub("", text)))
 
 

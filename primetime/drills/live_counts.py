@@ -22,7 +22,9 @@ class LiveCounts:
     def __init__(self, client: redis.Redis, phones: SteadyPhones, ready_s: float = 0) -> None:
         self.counted_at: list[float] = []
         self._ready_s = ready_s  # for a Redis whose host has just been repaired
-        self._client, self._phones, self._ended = client, phones, threading.Event()
+        self._client = client
+        self._phones = phones
+        self._ended = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
     def __enter__(self) -> Self:

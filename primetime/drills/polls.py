@@ -46,12 +46,14 @@ def is_final(seen: Observations, poll: str) -> str:
     standing = _result(seen, poll, STORED_S)
     if not standing.is_final:
         raise NotAsDeclared(f"provisional: {standing.verdict.reasons[0]}")
-    traffic, tally = [part for part in seen.traffic if part.burst.plan.poll == poll], standing.tally
+    traffic = [part for part in seen.traffic if part.burst.plan.poll == poll]
+    tally = standing.tally
     votes = [json.loads(event) for part in traffic for event in part.burst.events(part.acknowledged)]
     unanswered = sum(part.burst.plan.updates for part in traffic) - len(votes)  # these may be stored too
     # An invented viewer's choice is the same in every burst.
     expected = Counter({vote["user"]: vote["data"]["choice"] for vote in votes}.values())
-    lacking, surplus = expected - Counter(tally.votes), Counter(tally.votes) - expected
+    lacking = expected - Counter(tally.votes)
+    surplus = Counter(tally.votes) - expected
     if lacking.total() > tally.early + tally.late or surplus.total() > unanswered:
         raise NotAsDeclared(f"{_describe(standing)}, but acknowledged were {_by_choice(expected)}")
     return _describe(standing)

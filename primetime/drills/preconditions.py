@@ -73,7 +73,8 @@ def _steps(scenarios: Sequence[Scenario]) -> Iterator[Step]:
 
 
 def _require_step(step: Step, topology: Topology, groups: set[str]) -> None:
-    run, values = step.definition.run, step.values
+    run = step.definition.run
+    values = step.values
     if step.definition.needs and step.definition.needs not in groups:
         raise UsageError(f"{topology.given} has no {step.definition.needs}", hint="add it to a group's roles")
     if "host" in values:

@@ -23,7 +23,9 @@ MINUTE_S = 60
 SAMPLE = 20_000  # events that suffice to find the busiest minute
 MAX_EVENTS = 2_000_000  # all are in memory, with about 300 bytes each
 KEPT = ("poll", "choice")  # of `data`: Redis counts votes by them
-MAX_KEPT, MAX_PADDING = 64, 1000  # characters; so a full batch fits into a request
+# In characters. With these limits, a full batch fits into a request.
+MAX_KEPT = 64
+MAX_PADDING = 1000
 
 
 @dataclass(frozen=True)
@@ -60,14 +62,17 @@ def disguised(
     Votes in a `declared` poll go to `replay-POLL`, so that no page shows them as its result.
     The key of the pseudonyms is random and not kept. Raises UsageError for no events, or more than MAX_EVENTS.
     """
-    key, bodies, positions_ms = secrets.token_bytes(32), list[bytes](), list[int]()
+    key = secrets.token_bytes(32)
+    bodies = list[bytes]()
+    positions_ms = list[int]()
     for event in stored:
         try:
             fields = orjson.loads(event)
         except orjson.JSONDecodeError:  # collectors accept some that parsers refuse
             continue
         viewer = hashlib.blake2b(repr(fields.get("user", fields["id"])).encode(), key=key, digest_size=10).hexdigest()
-        pos_ms, rest = plan.start_pos_ms + fields["pos_ms"] - from_ms, _impersonal(fields, declared)
+        pos_ms = plan.start_pos_ms + fields["pos_ms"] - from_ms
+        rest = _impersonal(fields, declared)
         for copy in range(math.ceil(factor - int(viewer[:8], 16) / 16**8)):  # a fraction selects whole viewers
             id_ = event_id(run.encode(), len(bodies)).decode()
             user = {"user": f"drill-{viewer}-{copy}"} if "user" in fields else {}
@@ -82,8 +87,9 @@ def disguised(
 
 def _impersonal(fields: Mapping[str, Any], declared: Container[str]) -> dict[str, Any]:
     """The type, the poll and the choice. Padding of the same size replaces the rest of `data`."""
-    type_, data = fields.get("type"), fields.get("data", {})
-    found: dict[str, Any] = {"type": type_} if isinstance(type_, str) else {}
+    type_ = fields.get("type")
+    data = fields.get("data", {})
+    impersonal: dict[str, Any] = {"type": type_} if isinstance(type_, str) else {}
     pairs = data.items() if isinstance(data, dict) and type_ == "vote" else ()
     kept = {name: text for name, text in pairs if name in KEPT and isinstance(text, str) and len(text) <= MAX_KEPT}
     if "poll" in kept and kept["poll"] in declared:
@@ -92,5 +98,8 @@ def _impersonal(fields: Mapping[str, Any], declared: Container[str]) -> dict[str
         padding = min(len(orjson.dumps(data)) - len(orjson.dumps(kept | {"pad": ""})), MAX_PADDING)
     except orjson.JSONEncodeError:  # nested too deeply
         padding = MAX_PADDING
-    kept |= {"pad": "x" * padding} if padding >= 0 else {}
-    return found | ({"data": kept} if kept else {})
+    if padding >= 0:
+        kept["pad"] = "x" * padding
+    if kept:
+        impersonal["data"] = kept
+    return impersonal

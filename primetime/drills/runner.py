@@ -26,9 +26,13 @@ from primetime.drills.steps import Kind
 from primetime.drills.traffic import Traffic
 from primetime.rehearsal.steady_phones import SteadyPhones
 
-OK, FAILED, ERROR, SKIPPED = "ok", "failed", "error", "skipped"  # error: a step could not run
+OK = "ok"
+FAILED = "failed"
+ERROR = "error"  # a step could not run
+SKIPPED = "skipped"
 READY_S = 120.0
-BEFORE, AFTER = "(the cluster works)", "(the cluster is repaired)"
+BEFORE = "(the cluster works)"
+AFTER = "(the cluster is repaired)"
 
 
 @dataclass(frozen=True)
@@ -66,7 +70,10 @@ class _Aborted(Exception):
 
 class _Run:
     def __init__(self, scenario: Scenario, cluster: Cluster, changes: Changes, progress: Progress) -> None:
-        self._scenario, self._cluster, self._changes, self._progress = scenario, cluster, changes, progress
+        self._scenario = scenario
+        self._cluster = cluster
+        self._changes = changes
+        self._progress = progress
         self._results = {number: StepResult(str(step)) for number, step in enumerate(scenario.steps)}
         self._traffic: dict[int, Traffic] = {}
         named = {step.values["poll"] for step in scenario.steps if step.definition.run in polls.STEPS}
@@ -82,7 +89,8 @@ class _Run:
         except _Aborted:
             pass
         steps = [self._results[number] for number in sorted(self._results)]
-        return Result(self._scenario, tuple(each for each in steps if each.message or each.step not in (BEFORE, AFTER)))
+        notable = tuple(each for each in steps if each.message or each.step not in (BEFORE, AFTER))
+        return Result(self._scenario, notable)
 
     def _begin(self, running: ExitStack) -> Observations:
         """Prepare the traffic, and start the clock when an event has come through."""
@@ -134,12 +142,14 @@ class _Run:
         return {key: self._polls.get(value, value) if key == "poll" else value for key, value in step.values.items()}
 
     def _wait(self, seen: Observations, until: float, what: str) -> None:
-        if (left_s := until - time.monotonic()) > 0:
+        remaining_s = until - time.monotonic()
+        if remaining_s > 0:
             self._progress(f"waiting until {clock(until - seen.zero)} for: {what}")
-            waiting.pause(left_s)
+            waiting.pause(remaining_s)
 
     def _run_step(self, number: int, step: Step, seen: Observations) -> None:
-        kind, began = step.definition.kind, time.monotonic()
+        kind = step.definition.kind
+        began = time.monotonic()
         with self._recorded(number, str(step), is_check=not kind.is_action) as note:
             if kind is Kind.TRAFFIC:
                 self._traffic[number].start()
@@ -153,7 +163,9 @@ class _Run:
     def _recorded(self, number: int, name: str, is_check: bool = False) -> Iterator[Callable[[str], None]]:
         """Record the result of a block, which gets a function for its message. An error becomes _Aborted."""
         self._progress(name)
-        began, verdict, messages = time.monotonic(), OK, list[str]()
+        began = time.monotonic()
+        verdict = OK
+        messages = list[str]()
         try:
             yield messages.append
         except PrimetimeError as error:
@@ -169,7 +181,8 @@ class _Run:
 
 def _wait_until_working(phones: SteadyPhones, counts: LiveCounts | None, within_s: float) -> None:
     """Wait until a new event is stored, and live counts move. Raises PrimetimeError."""
-    since, counted = time.monotonic(), len(counts.counted_at) if counts else 0
+    since = time.monotonic()
+    counted_before = len(counts.counted_at) if counts else 0
 
     def problem() -> str:
         new = [each for each in phones.acknowledged if each.sent_at > since]
@@ -179,7 +192,9 @@ def _wait_until_working(phones: SteadyPhones, counts: LiveCounts | None, within_
             return f"no event was accepted in {within_s:g} s ({phones.problem})"
         if not any(each.stored_at for each in new):
             return f"no event was stored in {within_s:g} s"
-        return f"no event was counted in {within_s:g} s" if counts and len(counts.counted_at) == counted else ""
+        if counts and len(counts.counted_at) == counted_before:
+            return f"no event was counted in {within_s:g} s"
+        return ""
 
-    if found := waiting.wait_while(problem, within_s, 0.2):
-        raise PrimetimeError(found, hint=f"run {program.command('verify')}")
+    if last_problem := waiting.wait_while(problem, within_s, 0.2):
+        raise PrimetimeError(last_problem, hint=f"run {program.command('verify')}")

@@ -70,10 +70,10 @@ VALUES: dict[str, tuple[str, Callable[[str], Any]]] = {
 
 def match(template: str, text: str) -> dict[str, Any] | None:
     """The values of a text, or None if it does not fit the template. UsageError for an invalid value."""
-    found = _pattern(template).fullmatch(normalised(text))
-    if not found:
+    match = _pattern(template).fullmatch(normalised(text))
+    if not match:
         return None
-    return {name: VALUES[name][1](value) for name, value in found.groupdict().items() if value is not None}
+    return {name: VALUES[name][1](value) for name, value in match.groupdict().items() if value is not None}
 
 
 def normalised(text: str) -> str:
@@ -83,7 +83,7 @@ def normalised(text: str) -> str:
 
 def shown(template: str) -> str:
     """A template as the manual writes it: `HOST dies`."""
-    return re.sub(r"\{(\w+)\}", lambda found: found[1].upper(), template)
+    return re.sub(r"\{(\w+)\}", lambda match: match[1].upper(), template)
 
 
 def clock(seconds: float) -> str:
@@ -96,4 +96,4 @@ def _pattern(template: str) -> re.Pattern[str]:
     text = template.replace("[", "(?:").replace("]", ")?").replace(",", ",?")
     text = text.replace("poll {", "(?:the )?poll {")
     text = re.sub(r"\b(host|event)s\b(?!\})", r"\1s?", text)
-    return re.compile(re.sub(r"\{(\w+)\}", lambda found: f"(?P<{found[1]}>{VALUES[found[1]][0]})", text))
+    return re.compile(re.sub(r"\{(\w+)\}", lambda match: f"(?P<{match[1]}>{VALUES[match[1]][0]})", text))

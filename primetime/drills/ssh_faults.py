@@ -7,6 +7,9 @@ from __future__ import annotations
 
 import shlex
 
+from primetime.core.paths import program_beside
+
+_CRASH = program_beside(__file__, "crash_service.sh")
 _STOPPED = "/run/primetime-drill.stopped"
 _TABLE = "inet primetime_drill"
 _RUNNING = (
@@ -42,12 +45,6 @@ PLUG = f"nft add table {_TABLE}; nft delete table {_TABLE}"
 
 def crash(service: str) -> str:
     """Kill the processes of a running service. systemd starts it again."""
-    unit = shlex.quote(f"primetime-{service.removeprefix('primetime-').removesuffix('.service')}.service")
-    return f"""
-        if ! {_RUNNING} | grep -qxF {unit}; then
-            others=$({_RUNNING} | sed -n 's/^primetime-\\(.*\\).service/\\1/p')
-            echo {unit} is not running${{others:+: choose from $others}} >&2
-            exit 1
-        fi
-        systemctl kill --signal KILL {unit}
-    """
+    name = service.removeprefix("primetime-").removesuffix(".service")
+    command = shlex.join(["sh", "-c", _CRASH, "crash", f"primetime-{name}.service"])
+    return f'{command} "$({_RUNNING})"'

@@ -38,11 +38,16 @@ class Traffic(ABC):
     """Events to send. After `finish`, `acknowledged` has their numbers, and `latencies` is as in a Tally."""
 
     def __init__(self, cluster: Cluster, burst: Burst, origin: str = "") -> None:
-        self.burst, self.origin, self.requests = burst, origin, burst.plan.requests
-        self.acknowledged, self.latencies, self.refusal = list[int](), Counter[int](), ""
+        self.burst = burst
+        self.origin = origin
+        self.requests = burst.plan.requests
+        self.acknowledged = list[int]()
+        self.latencies = Counter[int]()
+        self.refusal = ""
         self.began_at = self.ended_at = 0.0
         self._shortfall = ""  # how the traffic was lighter than its step says
-        self._cluster, self._stopped = cluster, threading.Event()
+        self._cluster = cluster
+        self._stopped = threading.Event()
         self._error: Exception | None = None
         self._thread = threading.Thread(target=self._work, daemon=True)
 
@@ -116,7 +121,8 @@ class BurstTraffic(Traffic):
         tally = worker_pool.send(self.burst, addresses, self._note_progress, entrances[0].trust, entrances[0].token)
         requests = [request for request, outcome in enumerate(tally.outcomes) if outcome == ACKED]
         self.acknowledged = [number for request in requests for number in self.burst.numbers(request)]
-        self.latencies, self.refusal = Counter(tally.latencies), next(iter(tally.refusals), "")
+        self.latencies = Counter(tally.latencies)
+        self.refusal = next(iter(tally.refusals), "")
         if limit := Record.of(self.burst, tally).limit:
             self._shortfall = f", longer than planned: the {limit} was the limit"
         if tally.unopened:  # no failure: the scenario may have stopped a collector
@@ -140,11 +146,12 @@ class ReplayTraffic(Traffic):
                 raise UsageError(f"HBase has no events of {show}", hint="name a stored show, or restore a backup")
             end = start + replay.MINUTE_S
         stored = events.events(partial(cluster.hbase, READ_S), show, start * 1000, end * 1000)
-        made = replay.disguised(
+        disguised = replay.disguised(
             stored, start * 1000, factor, _new_run(), _plan(cluster, 1, end - start), cluster.declared_polls
         )
-        super().__init__(cluster, made, f"{clock(start)} to {clock(end)} of {show}: ")
-        self._batches, self._results = deque(_batches(made)), threading.Lock()
+        super().__init__(cluster, disguised, f"{clock(start)} to {clock(end)} of {show}: ")
+        self._batches = deque(_batches(disguised))
+        self._results = threading.Lock()
         self.requests = len(self._batches)
 
     def _send(self) -> None:
@@ -169,7 +176,8 @@ class ReplayTraffic(Traffic):
                 self._deliver(phone, numbers, due + RECOVERY_S)
 
     def _deliver(self, phone: _Phone, numbers: range, until: float) -> None:
-        body, began = b"[%b]" % b",".join(self.burst.events(numbers)), time.monotonic()
+        body = b"[%b]" % b",".join(self.burst.events(numbers))
+        began = time.monotonic()
         while True:
             status, answer = phone.post(self._entrances[phone.turn % len(self._entrances)], body)
             if status == 204:
@@ -207,7 +215,8 @@ class _Phone:
             status, text = self._connection.post_events(body, entrance.headers)
             text = f"{status} {text}"
         except (OSError, http.client.HTTPException, PrimetimeError) as error:
-            status, text = 0, f"{entrance}: {error}"
+            status = 0
+            text = f"{entrance}: {error}"
         if status != 204:
             self.turn += 1
             self.close()
