@@ -35,7 +35,8 @@ class Browsers:
         self, show: str, viewers: Iterable[int], bodies: Iterable[bytes], viewer_name: bytes = VIEWER
     ) -> list[bytes]:
         """A request for each viewer's number. A body has that viewer's events, with commas between them."""
-        key, name = self.key.encode(), show.encode()
+        key = self.key.encode()
+        name = show.encode()
         headers = "\r\n".join((*_HEADERS, f"Origin: {self.origin}", f"Referer: {self.origin}/")).encode()
         return [
             _REQUEST % (sign_token(key, name, viewer_name % viewer, self.ends_s), headers, len(body) + 2, body)

@@ -78,14 +78,17 @@ class Certificate:
     @property
     def failures(self) -> list[str]:
         """All generated events are valid, so a refusal or a dead letter is a failure too."""
-        counted = (
+        faults = (
             (self.missing, f"{self.missing:,} acknowledged but missing"),
             (self.unanswered, f"{self.unanswered:,} not answered"),
             (self.refused, f"{self.refused:,} of {self.sent:,} refused"),
             (self.dead_lettered, plural(self.dead_lettered, "dead letter")),
             (self.unopened, f"{self.unopened:,} of {plural(self.connections, 'connection')} never opened"),
         )
-        return [*([] if self.acked else ["no update was acknowledged"]), *(text for number, text in counted if number)]
+        failures = [text for number, text in faults if number]
+        if not self.acked:
+            return ["no update was acknowledged", *failures]
+        return failures
 
     @property
     def passed(self) -> bool:
@@ -167,11 +170,12 @@ class Certificate:
         return lines
 
 
-def certify(record: Record, found: StoredEvents) -> Certificate:
+def certify(record: Record, in_store: StoredEvents) -> Certificate:
     """Create the certificate from the record of a run and the events found in HBase."""
-    burst, acked = record.burst, record.numbers(ACKED)
-    missing = found.missing(acked)
-    stored = found.stored.count(1)
+    burst = record.burst
+    acked = record.numbers(ACKED)
+    missing = in_store.missing(acked)
+    stored = in_store.stored.count(1)
     return Certificate(
         run=burst.run,
         show=burst.plan.show,
@@ -183,10 +187,10 @@ def certify(record: Record, found: StoredEvents) -> Certificate:
         refused=len(record.numbers(REFUSED)),
         unanswered=len(record.numbers(UNANSWERED)),
         stored=stored,
-        unacked_stored=stored - sum(map(found.stored.__getitem__, acked)),
+        unacked_stored=stored - sum(map(in_store.stored.__getitem__, acked)),
         duplicates=record.duplicates,
-        conflicts=len({identity[:ID_LENGTH] for identity in found.others}),
-        dead_lettered=found.dead.count(1),
+        conflicts=len({identity[:ID_LENGTH] for identity in in_store.others}),
+        dead_lettered=in_store.dead.count(1),
         missing=len(missing),
         missing_ids=[event_id(burst.run_bytes, number).decode() for number in missing[:NAMED]],
         accept_seconds=record.accept_seconds,
@@ -206,7 +210,9 @@ def certify(record: Record, found: StoredEvents) -> Certificate:
 def check(folder: Path, hbase: Hbase) -> Certificate:
     """Certify a finished run again with the present content of HBase. `folder` has its record."""
     record = Record.load(folder)
-    found = StoredEvents(record.burst)
-    found.read(hbase)
+    in_store = StoredEvents(record.burst)
+    in_store.read(hbase)
     saved = folder / "certificate.json"
-    return replace(certify(record, found), faults=Certificate.load(saved).faults if saved.exists() else {})
+    certificate = certify(record, in_store)
+    faults = Certificate.load(saved).faults if saved.exists() else {}
+    return replace(certificate, faults=faults)

@@ -9,8 +9,10 @@ from primetime.core import html
 from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.environment import RunEnvironment
 
-WIDTH, HEIGHT = html.BURST.inner_width, html.BURST.inner_height
-LEFT, TOP = html.BURST.left, html.BURST.top
+WIDTH = html.BURST.inner_width
+HEIGHT = html.BURST.inner_height
+LEFT = html.BURST.left
+TOP = html.BURST.top
 MAX_BARS = 240
 TICKS = 4
 
@@ -76,7 +78,8 @@ def curve(
     step_s *= factor
     span_s = max(len(sums) * step_s, (stored_s or 0) * 1.02, step_s)
     top = _round_up(max(sums, default=0))
-    per_s, per_update = WIDTH / span_s, HEIGHT / top
+    per_s = WIDTH / span_s
+    per_update = HEIGHT / top
     bars = [
         Bar(
             x=round(LEFT + place * step_s * per_s, 1),

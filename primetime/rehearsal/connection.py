@@ -126,7 +126,8 @@ class TlsConnection(Connection):
 
     def open(self, now: float) -> int:
         fd = super().open(now)
-        self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.incoming = ssl.MemoryBIO()
+        self.outgoing = ssl.MemoryBIO()
         self.tls = self.context.wrap_bio(self.incoming, self.outgoing, server_hostname=self.name)
         self.recv = self._receive
         return fd

@@ -36,7 +36,8 @@ def choose(inventory: Inventory, plan: Plan, reporter: Reporter, *, plain: bool,
 
 def _require_own(inventory: Inventory, entrance: probe.Entrance, plan: Plan, reporter: Reporter) -> None:
     """The name of a standby or a staging cluster may lead to production, which must not get the burst."""
-    shippers, command = partial(probe.shipper_problems, inventory), inventory.topology.command
+    shippers = partial(probe.shipper_problems, inventory)
+    command = inventory.topology.command
     with closing(hbase_of(inventory, probe.RESPONSE_TIMEOUT_S)) as hbase:
         sender = probe.Probe(hbase, shippers, command, reporter.progress, plan.stored_deadline_s, ("rehearse",))
         try:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 MAX_RESPONSE_BYTES = 1 << 20
-RETRY_AFTER_S, RETRY_AFTER_MAX_S = 1.0, 5.0  # default, and upper limit
+RETRY_AFTER_S = 1.0  # the default
+RETRY_AFTER_MAX_S = 5.0
 RETRYABLE = frozenset((408, 429))  # and every 5xx
 
 
@@ -74,10 +75,12 @@ def _body(status: int, headers: dict[bytes, bytes], rest: bytes, closed: bool) -
 
 
 def _chunks(rest: bytes) -> tuple[bytes | None, int]:
-    body, at = b"", 0
+    body = b""
+    at = 0
     while (line_end := rest.find(b"\r\n", at)) >= 0:
         size = int(rest[at:line_end].partition(b";")[0], 16)
-        start, end = line_end + 2, line_end + 2 + size
+        start = line_end + 2
+        end = line_end + 2 + size
         if len(rest) < end + 2:
             break
         if size == 0:

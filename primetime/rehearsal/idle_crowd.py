@@ -17,7 +17,8 @@ _LIVE = b"GET /live HTTP/1.1\r\nHost: collector\r\n\r\n"  # a collector soon clo
 
 def hold(connections: Sequence[Connection], epoll: Poller, seconds: float, timeout_s: float) -> dict[int, Connection]:
     """Open the connections, and return those that are still open after `seconds`, by file descriptor."""
-    until, waiting = monotonic() + seconds, deque(connections)
+    until = monotonic() + seconds
+    waiting = deque(connections)
     opened: dict[int, Connection] = {}
     unanswered: set[Connection] = set()
 

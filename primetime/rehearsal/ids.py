@@ -63,5 +63,5 @@ def numbers_of(run: bytes, identities: Sequence[bytes]) -> list[int]:
     whole = len(digits) == 8 * len(identities) and b"!" not in digits
     if whole and all(identity.startswith(run) for identity in identities):
         return [int(digits[at : at + 8], 32) for at in range(0, len(digits), 8)]
-    found = (number_of(run, identity[:ID_LENGTH]) for identity in identities)
-    return [MAX_UPDATES if number is None else number for number in found]
+    numbers = (number_of(run, identity[:ID_LENGTH]) for identity in identities)
+    return [MAX_UPDATES if number is None else number for number in numbers]

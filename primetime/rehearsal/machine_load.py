@@ -27,7 +27,9 @@ class MachineLoad:
             lines = self._stat.read_text().splitlines()
         except OSError:
             return 0, 0
-        usable, per_s = {f"cpu{number}" for number in os.sched_getaffinity(0)}, os.sysconf("SC_CLK_TCK")
+        usable = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+        per_s = os.sysconf("SC_CLK_TCK")
         rows = [list(map(int, ticks[:_COUNTED])) for name, *ticks in map(str.split, lines) if name in usable]
-        total, idle = sum(map(sum, rows)), sum(row[_IDLE] + row[_IOWAIT] for row in rows)
+        total = sum(map(sum, rows))
+        idle = sum(row[_IDLE] + row[_IOWAIT] for row in rows)
         return (total - idle) / per_s, total / per_s

@@ -179,12 +179,17 @@ class Burst:
 
     def events(self, numbers: Sequence[int]) -> list[bytes]:
         """`event` of many numbers, in less time."""
-        start_ms, duration_ms, updates = self.plan.start_pos_ms, self.plan.duration_ms, self.plan.updates
-        templates, blocks, pairs = self._templates, BLOCKS, PAIRS
-        several, per_viewer = len(templates), self.plan.batch if self.plan.viewer_tokens else 1
+        start_ms = self.plan.start_pos_ms
+        duration_ms = self.plan.duration_ms
+        updates = self.plan.updates
+        templates = self._templates
+        blocks = BLOCKS
+        pairs = PAIRS
+        template_count = len(templates)
+        per_viewer = self.plan.batch if self.plan.viewer_tokens else 1
         kinds = self._kinds(numbers)
         return [
-            templates[kind % several]
+            templates[kind % template_count]
             % (
                 blocks[number >> 10],
                 pairs[number & 1023],

@@ -8,10 +8,11 @@ import selectors
 import socket
 from typing import Protocol
 
-READABLE, WRITABLE = 0x1, 0x4  # EPOLLIN, EPOLLOUT
+READABLE = 0x1  # EPOLLIN
+WRITABLE = 0x4  # EPOLLOUT
 _TO_SELECTOR = {READABLE: selectors.EVENT_READ, WRITABLE: selectors.EVENT_WRITE}
 _TO_SELECTOR[READABLE | WRITABLE] = selectors.EVENT_READ | selectors.EVENT_WRITE
-_FROM_SELECTOR = {theirs: ours for ours, theirs in _TO_SELECTOR.items()}
+_FROM_SELECTOR = {selector_events: events for events, selector_events in _TO_SELECTOR.items()}
 
 
 class Poller(Protocol):

@@ -30,7 +30,8 @@ from primetime.storage.tables import probe
 from primetime.topology import Topology, cloud_of, inventory_groups, unshipped
 
 WITHIN_S = 600.0  # a new load balancer's name needs a few minutes
-RETRY_S, RESPONSE_TIMEOUT_S = 2.0, 15.0
+RETRY_S = 2.0
+RESPONSE_TIMEOUT_S = 15.0
 AT_ONCE = 16  # connections of a burst
 TABLE = "events"
 UNDECLARED = "has a show that is not declared"  # also for a probe, from a collector converged before probes existed
@@ -105,7 +106,8 @@ class Probe:
 
     def _read_back(self, entrance: Entrance, event_id: str, until: float) -> None:
         event = probe.event(event_id)
-        row, cell = row_key(event_id.encode(), probe.SHOW.encode(), 0), qualifier(event_id.encode(), event)
+        row = row_key(event_id.encode(), probe.SHOW.encode(), 0)
+        cell = qualifier(event_id.encode(), event)
         try:
             self._repeat(partial(self._read, entrance, row, cell, event), until)
         except _NotStored as error:
@@ -160,7 +162,8 @@ class Probe:
             )
 
     def _read(self, entrance: Entrance, row: bytes, cell: bytes, event: bytes) -> None:
-        accepted, hint = f"{entrance} acknowledged the probe event", f"run {self.command('verify')}"
+        accepted = f"{entrance} acknowledged the probe event"
+        hint = f"run {self.command('verify')}"
         try:
             values = [value for _, _, value, _ in self.hbase.scan(TABLE, row, row + b"\0", prefix=cell[:ID_LENGTH])]
         except HbaseUnavailable as error:
@@ -216,8 +219,8 @@ def shipper_problems(inventory: Inventory) -> list[str]:
         return [f"{node}: {problem}" for problem in problems_in(status)]
 
     with ThreadPoolExecutor(8) as pool:
-        found = pool.map(ask, [node.name for node in inventory.topology.in_group("shipper")])
-        of_shippers = [problem for problems in found for problem in problems]
+        by_shipper = pool.map(ask, [node.name for node in inventory.topology.in_group("shipper")])
+        of_shippers = [problem for problems in by_shipper for problem in problems]
     return [*(unshipped.problem(node).message for node in unshipped.hosts(inventory.topology)), *of_shippers]
 
 

@@ -25,7 +25,8 @@ from primetime.storage.hbase.paging import Paging
 from primetime.storage.tables.events import with_retries
 from primetime.storage.tables.ledger import MERGED, events_read
 
-MIN_POLL_S, MAX_POLL_S = 0.1, 3.0
+MIN_POLL_S = 0.1
+MAX_POLL_S = 3.0
 LEDGER_MAX_S = 0.1  # the ledger answers in milliseconds
 WATCH_EVERY_S = 0.25
 AT_ONCE = 1000  # events whose digests are computed together
@@ -57,7 +58,8 @@ class StoredEvents:
 
     def missing(self, numbers: Iterable[int]) -> list[int]:
         """Those of `numbers` that are neither stored nor dead letters."""
-        stored, dead = self.stored, self.dead
+        stored = self.stored
+        dead = self.dead
         return [number for number in numbers if not stored[number] and not dead[number]]
 
     @property
@@ -83,7 +85,8 @@ class StoredEvents:
         with suppress(Empty):
             while True:
                 slice_ = to_read.get_nowait()
-                start, stop = row_prefix(slice_, self._show, first), row_prefix(slice_, self._show, last + 1)
+                start = row_prefix(slice_, self._show, first)
+                stop = row_prefix(slice_, self._show, last + 1)
                 self._read_cells(hbase, start, stop, self.burst.run_bytes, paging)
 
     def look_up(self, hbase: Hbase, numbers: Iterable[int]) -> None:
@@ -101,7 +104,9 @@ class StoredEvents:
 
     def _compare(self, identities: Sequence[bytes]) -> None:
         """Compare the digests of this run's events with those of the bytes that were sent."""
-        run, updates, stored = self.burst.run_bytes, self.burst.plan.updates, self.stored
+        run = self.burst.run_bytes
+        updates = self.burst.plan.updates
+        stored = self.stored
         ours = numbers_of(run, identities)
         if max(ours) < updates and self._digests_of(ours) == b"".join([each[ID_LENGTH:] for each in identities]):
             for number in ours:
@@ -138,7 +143,8 @@ class ShippedCounter:
     """
 
     def __init__(self, hbase: Hbase, show: str) -> None:
-        self._hbase, self._show = hbase, show
+        self._hbase = hbase
+        self._show = show
         self._before = events_read(hbase, show)
         self.seen: list[tuple[float, int]] = []
 
@@ -170,7 +176,7 @@ class ShippedCounter:
 
 
 def wait_until_readable(
-    found: StoredEvents,
+    in_store: StoredEvents,
     acked: list[int],
     probes: list[int],
     shipped: ShippedCounter,
@@ -189,21 +195,21 @@ def wait_until_readable(
     """
     _wait_for_the_ledger(shipped, len(acked), until, progress)
     since = time.monotonic()
-    while waiting := found.missing(probes):
+    while waiting := in_store.missing(probes):
         progress(_not_stored(max(len(waiting), len(acked) - shipped.seen[-1][1]), len(acked)))
-        with_retries(partial(found.look_up, hbase, waiting), until, progress)
-        if found.missing(probes) and not _pause(since, until):
+        with_retries(partial(in_store.look_up, hbase, waiting), until, progress)
+        if in_store.missing(probes) and not _pause(since, until):
             break
-    moment = None if found.missing(probes) else time.monotonic()
+    moment = None if in_store.missing(probes) else time.monotonic()
     slices = set(range(SALTS))
     while True:
         progress(f"reading back {plural(len(acked), 'event')}")
-        with_retries(partial(found.read, hbase, slices, beside), until, progress)
-        missing = found.missing(acked)
+        with_retries(partial(in_store.read, hbase, slices, beside), until, progress)
+        missing = in_store.missing(acked)
         if not missing:
             return moment or time.monotonic()
         moment = None
-        slices = {salt(event_id(found.burst.run_bytes, number)) for number in missing}
+        slices = {salt(event_id(in_store.burst.run_bytes, number)) for number in missing}
         progress(_not_stored(len(missing), len(acked)))
         if not _pause(since, until):
             return None
@@ -219,7 +225,8 @@ def _wait_for_the_ledger(shipped: ShippedCounter, acked: int, until: float, prog
     while (events := with_retries(shipped.count, until, progress)) < acked:
         now = time.monotonic()
         if events != before:
-            before, changed = events, now
+            before = events
+            changed = now
         elif now > changed + LEDGER_LAG_S:
             return
         progress(_not_stored(acked - events, acked))
@@ -239,7 +246,7 @@ def _pause(since: float, until: float, most_s: float = MAX_POLL_S) -> bool:
     return now < until
 
 
-def count_duplicates(found: StoredEvents, shipped: ShippedCounter, progress: Callable[[str], None]) -> int:
+def count_duplicates(in_store: StoredEvents, shipped: ShippedCounter, progress: Callable[[str], None]) -> int:
     """The number of events that the shippers have read more than once.
 
     The ledger can lag behind the store, so this waits until it includes all events that were found.
@@ -247,6 +254,6 @@ def count_duplicates(found: StoredEvents, shipped: ShippedCounter, progress: Cal
     since = time.monotonic()
     until = since + LEDGER_LAG_S
     while True:
-        surplus = with_retries(shipped.count, until, progress) - found.identities
+        surplus = with_retries(shipped.count, until, progress) - in_store.identities
         if surplus >= 0 or not _pause(since, until):
             return max(0, surplus)

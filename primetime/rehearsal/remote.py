@@ -20,7 +20,8 @@ from primetime.core.waiting import stretch
 from primetime.rehearsal.worker_pool import Sender
 
 CODE = "primetime-generator.zip"  # in the folder in which a login starts
-HEARTBEAT_S, COMMAND_S = 60.0, 300.0
+HEARTBEAT_S = 60.0
+COMMAND_S = 300.0
 ROUND_TRIPS = 10
 _CLOCK = "import sys, time\nfor _ in sys.stdin: print(time.monotonic(), flush=True)"
 
@@ -55,7 +56,8 @@ def senders(shells: dict[str, Shell], heartbeat: str) -> Iterator[list[Sender]]:
 
 def _archive() -> bytes:
     """This very code: the comparison computes each event's bytes again, so no other version may send them."""
-    package, content = Path(primetime.__file__).parent, io.BytesIO()
+    package = Path(primetime.__file__).parent
+    content = io.BytesIO()
     with zipfile.ZipFile(content, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
         archive.writestr("primetime/__init__.py", "")
         for name in ("core", "certificates", "rehearsal"):
@@ -81,7 +83,8 @@ def _run(name: str, command: Sequence[str], standard_input: bytes = b"") -> byte
 
 def _clock_offset_s(name: str, shell: Shell) -> float:
     """The machine's monotonic clock minus ours, from the fastest round trip. The error is at most half of that trip."""
-    pipe, samples = subprocess.PIPE, []
+    pipe = subprocess.PIPE
+    samples = []
     command = shell(f"python3 -S -c {shlex.quote(_CLOCK)}")
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0) as process:
         assert process.stdin and process.stdout and process.stderr
@@ -89,7 +92,8 @@ def _clock_offset_s(name: str, shell: Shell) -> float:
             sent = time.monotonic()
             with suppress(BrokenPipeError):
                 process.stdin.write(b"\n")
-            answer, received = process.stdout.readline(), time.monotonic()
+            answer = process.stdout.readline()
+            received = time.monotonic()
             if not answer:
                 raise _unreachable(name, process.stderr.read().decode(errors="replace"))
             samples.append((received - sent, float(answer) - (sent + received) / 2))

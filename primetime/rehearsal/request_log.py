@@ -45,7 +45,8 @@ class RequestLog:
         self._acked_at = array("d", bytes(8 * self.total))
         self._refusals: Counter[str] = Counter()
         self._prepared: list[bytes] = []
-        size, step = 0, max(1, AT_ONCE // share.burst.plan.batch)
+        size = 0
+        step = max(1, AT_ONCE // share.burst.plan.batch)
         for first in range(0, self.total, step):
             requests = share.burst.http_of(share.requests[first : first + step], share.token)
             size += sum(map(len, requests))
@@ -94,7 +95,8 @@ class RequestLog:
 
         Their bytes are no longer kept here, so that the caller's encrypted copies need no further memory.
         """
-        first, requests = self._next, self._prepared[self._next : self._next + number]
+        first = self._next
+        requests = self._prepared[self._next : self._next + number]
         self._next += len(requests)
         self._prepared[first : self._next] = [b""] * len(requests)
         return list(enumerate(requests, first))
@@ -123,7 +125,8 @@ class RequestLog:
         return when
 
     def acknowledge(self, requests: Sequence[int], now: float) -> None:
-        outcomes, acked_at = self.outcomes, self._acked_at
+        outcomes = self.outcomes
+        acked_at = self._acked_at
         for request in requests:
             outcomes[request] = ACKED
             acked_at[request] = now
@@ -145,9 +148,12 @@ class RequestLog:
     def tally(self, start: float) -> Tally:
         """The outcome of all requests. This runs while the burst is still being stored, so it must be cheap."""
         is_acked = self.outcomes.replace(bytes([REFUSED]), bytes([UNANSWERED]))
-        acked_at, requests = list(compress(self._acked_at, is_acked)), list(compress(self.share.requests, is_acked))
-        took, burst = Counter(map(sub, acked_at, compress(self._first_sent, is_acked))), self.share.burst
-        answered, latencies = Counter[int](), Counter[int]()
+        acked_at = list(compress(self._acked_at, is_acked))
+        requests = list(compress(self.share.requests, is_acked))
+        took = Counter(map(sub, acked_at, compress(self._first_sent, is_acked)))
+        burst = self.share.burst
+        answered = Counter[int]()
+        latencies = Counter[int]()
         for when, number in Counter(acked_at).items():  # requests that are handled together share their times
             answered[int((when - start) * 10)] += number
         for seconds, number in took.items():

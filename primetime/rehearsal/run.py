@@ -51,15 +51,17 @@ def rehearse(
     try:
         shipped = with_retries(partial(ShippedCounter, hbase, plan.show), deadline(BEFORE_S), progress)
         burst = Burst(new_run(time.time_ns() // 1_000_000), plan)
-        found = StoredEvents(burst)
+        in_store = StoredEvents(burst)
         with shipped.keep_counting():
-            tally = worker_pool.send(burst, collectors, progress, trust, token, meanwhile=found.prepare, remote=remote)
+            tally = worker_pool.send(
+                burst, collectors, progress, trust, token, meanwhile=in_store.prepare, remote=remote
+            )
         record = Record.of(burst, tally, https=trust is not None)
         record.save(run_dir / burst.run)
         for sentence, requests in record.refusals.items():
             progress(f"collectors refused {plural(requests, 'request')}: {sentence}")
         try:
-            record = _read_back(record, found, tally, shipped, hbase, progress)
+            record = _read_back(record, in_store, tally, shipped, hbase, progress)
         except HbaseUnavailable as error:
             raise PrimetimeError(
                 f"{error}; the responses of run {burst.run} are saved",
@@ -68,14 +70,14 @@ def rehearse(
     finally:
         hbase.close()
     record.save(run_dir / burst.run)
-    certificate = certify(record, found)
+    certificate = certify(record, in_store)
     certificate.save(run_dir / burst.run / "certificate.json")
     return certificate
 
 
 def _read_back(
     record: Record,
-    found: StoredEvents,
+    in_store: StoredEvents,
     tally: Tally,
     shipped: ShippedCounter,
     hbase: Hbase,
@@ -83,13 +85,14 @@ def _read_back(
 ) -> Record:
     """Wait until acknowledged events are readable. Returns the record with the duration."""
     probes = [record.burst.numbers(request)[-1] for _, request in tally.latest[:PROBES]]
-    until, acked = time.monotonic() + record.burst.plan.stored_deadline_s, record.numbers(ACKED)
+    until = time.monotonic() + record.burst.plan.stored_deadline_s
+    acked = record.numbers(ACKED)
     with ExitStack() as connections:
         beside = [connections.enter_context(closing(hbase.another())) for _ in range(READERS - 1)]
-        readable_at = wait_until_readable(found, acked, probes, shipped, hbase, until, progress, beside)
+        readable_at = wait_until_readable(in_store, acked, probes, shipped, hbase, until, progress, beside)
     stored_seconds = None
     if readable_at is not None and tally.first_sent is not None and tally.latest:
         stored_seconds = round(readable_at - tally.first_sent, 3)
-    duplicates = count_duplicates(found, shipped, progress)
+    duplicates = count_duplicates(in_store, shipped, progress)
     shipped_at = [(round(when - (tally.first_sent or when), 2), events) for when, events in shipped.seen]
     return replace(record, stored_seconds=stored_seconds, duplicates=duplicates, shipped=shipped_at)

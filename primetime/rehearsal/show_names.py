@@ -39,7 +39,8 @@ def default_show(inventory: Inventory, now: datetime) -> str:
     if (wanted := series.rehearsal_show(topology)) in topology.shows or not _is_refused(inventory, wanted):
         return wanted
     show = min(topology.shows, key=lambda name: series.has_time(topology, name))
-    cause, converge = f"the collectors do not know the show {wanted} yet", topology.command("converge")
+    cause = f"the collectors do not know the show {wanted} yet"
+    converge = topology.command("converge")
     broadcast = series.broadcast_named(topology, show) or series.next_broadcast(topology, show, now)
     if broadcast and broadcast.begins <= now < broadcast.until:
         hint = f"run {converge} after the show, or name it with --show if invented viewers may enter it"
@@ -61,7 +62,8 @@ def _is_refused(inventory: Inventory, show: str) -> bool:
 
 def _refusals(inventory: Inventory, show: str) -> Iterator[str]:
     """`refusal` of the collectors that answer. A balancer chooses the collector, so it is asked twice for each one."""
-    (addresses, trust), token = phones.way_in(inventory), phones.token(inventory.topology, show)
+    (addresses, trust) = phones.way_in(inventory)
+    token = phones.token(inventory.topology, show)
     attempts = range(max(1, 2 * len(inventory.topology.in_group("collector")) // max(1, len(addresses))))
     for host, port in addresses:
         with suppress(OSError, http.client.HTTPException):

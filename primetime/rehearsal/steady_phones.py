@@ -28,7 +28,8 @@ from primetime.storage.hbase import Hbase
 EVERY_S = 0.05  # between two attempts, which is the precision of a pause in accepting
 RESPONSE_S = 5.0  # a collector answers within 2 s, also if its disk is slow
 LOOK_EVERY_S, AFTER_MISS_S = 0.2, 0.02  # bound the load on HBase
-ADDRESSES_S, ADDRESSES_MIN_S = 30.0, 1.0  # addresses and tokens are looked up again, sooner after a failed attempt
+ADDRESSES_S = 30.0  # until addresses and tokens are looked up again
+ADDRESSES_MIN_S = 1.0  # the same after a failed attempt
 VIEWERS = 10_000
 POS_MS = 60_000  # of all events, so that one row in each slice has them
 
@@ -73,12 +74,17 @@ class SteadyPhones:
         hbase: Callable[[], Hbase] | None = None,
         batch: int = 1,
     ) -> None:
-        self.show, self.sent, self.problem = show, list[Sent](), "no answer yet"
+        self.show = show
+        self.sent = list[Sent]()
+        self.problem = "no answer yet"
         self.status = 0  # of the last failed request; 0 without an answer
-        self.batch, self._find_entrances, self._connect = batch, entrances, hbase
+        self.batch = batch
+        self._find_entrances = entrances
+        self._connect = hbase
         self._entrances: Sequence[Entrance] = ()
         self._run = new_run(time.time_ns() // 1_000_000).encode()
-        self._ended, self._has_failed = threading.Event(), False
+        self._ended = threading.Event()
+        self._has_failed = False
         self._looking_up = threading.Lock()
         self._ended_at: float | None = None
         self._crash: Exception | None = None
@@ -111,7 +117,8 @@ class SteadyPhones:
             try:
                 self._entrances = self._find_entrances()
             except (OSError, PrimetimeError) as error:
-                self._entrances, self.problem = (), str(error)
+                self._entrances = ()
+                self.problem = str(error)
 
     @property
     def acknowledged(self) -> list[Sent]:
@@ -141,8 +148,8 @@ class SteadyPhones:
         """Read all acknowledged events again, and return the ids that HBase lacks. Raises HbaseUnavailable."""
         numbers = range(len(self.acknowledged) * self.batch)  # only the last request can be unanswered
         rows = [row_prefix(slice_, self.show.encode(), POS_MS // 1000) for slice_ in range(SALTS)]
-        found = {name for row in rows for name in _qualifiers(hbase, row, self._run)}
-        return [id_ for id_, event in map(self._event, numbers) if not _is_among(id_, event, found)]
+        qualifiers = {name for row in rows for name in _qualifiers(hbase, row, self._run)}
+        return [id_ for id_, event in map(self._event, numbers) if not _is_among(id_, event, qualifiers)]
 
     def _work(self, job: Callable[[], None]) -> None:
         try:
@@ -155,7 +162,8 @@ class SteadyPhones:
         while not self._ended_at:
             if not self.sent or self.sent[-1].acknowledged_at:
                 self.sent.append(Sent(*self._event((len(self.sent) + 1) * self.batch - 1), time.monotonic()))
-            entrances, sent = self._entrances, self.sent[-1]
+            entrances = self._entrances
+            sent = self.sent[-1]
             numbers = range(len(self.sent) * self.batch)[-self.batch :]
             body = b"[%b]" % b",".join(self._event(number)[1] for number in numbers)
             first = next(turns) % len(entrances) if entrances else 0
@@ -176,18 +184,21 @@ class SteadyPhones:
                 status, text = connection.post_events(body, entrance.headers)
             if status == 204:
                 return True
-            self.problem, self.status = f"{entrance} answered {status} {text[:200]}", status
+            self.problem = f"{entrance} answered {status} {text[:200]}"
+            self.status = status
         except (OSError, http.client.HTTPException, PrimetimeError) as error:
-            self.problem, self.status = f"{entrance}: {error}", 0
+            self.problem = f"{entrance}: {error}"
+            self.status = 0
         self._has_failed = True
         return False
 
     def _follow_entrances(self) -> None:
         """Has its own thread, since a slow look-up would count as a pause."""
-        found_at = time.monotonic()
+        looked_up_at = time.monotonic()
         while not self._ended.wait(ADDRESSES_MIN_S):
-            if self._has_failed or not self._entrances or time.monotonic() > found_at + ADDRESSES_S:
-                self._has_failed, found_at = False, time.monotonic()
+            if self._has_failed or not self._entrances or time.monotonic() > looked_up_at + ADDRESSES_S:
+                self._has_failed = False
+                looked_up_at = time.monotonic()
                 with self._looking_up, suppress(OSError, PrimetimeError):
                     self._entrances = self._find_entrances()
 

@@ -109,10 +109,13 @@ class Generator:
 
         Gives up on all requests if none gets a response within the plan's deadline.
         """
-        heard, heard_at = 0, start
-        began, self._waited_s = monotonic(), 0.0
+        heard = 0
+        heard_at = start
+        began = monotonic()
+        self._waited_s = 0.0
         cpu_before_s = process_time()
-        sweep_at, report_at = start, start + 1
+        sweep_at = start
+        report_at = start + 1
         while not self.book.is_settled:
             now = monotonic()
             due = self.share.due_requests(now - start)
@@ -126,7 +129,8 @@ class Generator:
             sweep_at = now + SWEEP_S
             self._sweep(now)
             if self.book.answered > heard or not self.book.open_requests(due):
-                heard, heard_at = self.book.answered, now
+                heard = self.book.answered
+                heard_at = now
             elif now > heard_at + self.share.burst.plan.deadline_s:
                 break
             if now >= report_at:
@@ -153,9 +157,12 @@ class Generator:
 
     def _release_queued(self, due: int) -> None:
         """Send due requests from the queues of idle connections."""
-        idle, book = self._idle_with_queue, self.book
+        idle = self._idle_with_queue
+        book = self.book
         while (most := min(len(idle), TOGETHER, due - book.sent)) > 0:
-            now, sent, lost = monotonic(), [], []
+            now = monotonic()
+            sent = []
+            lost = []
             for _ in range(most):
                 if not idle[0].queue:  # others have taken it over, so the burst is about to end
                     connection = idle[0]
@@ -204,7 +211,10 @@ class Generator:
             self._handle(ready[first : first + TOGETHER])
 
     def _handle(self, ready: list[tuple[int, int]]) -> None:
-        by_fd, idle, idle_with_queue, acknowledged = self.by_fd, self.idle, self._idle_with_queue, []
+        by_fd = self.by_fd
+        idle = self.idle
+        idle_with_queue = self._idle_with_queue
+        acknowledged = []
         for fd, events in ready:
             connection = by_fd.get(fd)
             if connection is None:  # the lifeline: the parent process has ended
@@ -225,7 +235,9 @@ class Generator:
                 elif (data == self._last_204 or _is_plain_204(data)) and not (connection.received or connection.unsent):
                     self._last_204 = data
                     acknowledged.append(connection.request)
-                    connection.request, connection.failures, connection.answered = IDLE, 0, True
+                    connection.request = IDLE
+                    connection.failures = 0
+                    connection.answered = True
                     (idle_with_queue if connection.owed else idle).append(connection)
                 else:
                     self._receive(connection, data)
@@ -244,7 +256,8 @@ class Generator:
 
     def _understand(self, connection: Connection, request: int, answer: Response) -> None:
         """Handle any response other than a plain 204 on a persistent connection."""
-        connection.failures, connection.answered = 0, True
+        connection.failures = 0
+        connection.answered = True
         if answer.keep_alive and not connection.unsent:
             connection.received = b""
             connection.request = IDLE
@@ -275,7 +288,8 @@ class Generator:
 
     def _lose(self, connection: Connection) -> None:
         """Close a connection and schedule a retry of its request. It is reopened with a growing delay."""
-        request, now = connection.request, monotonic()
+        request = connection.request
+        now = monotonic()
         self._close(connection)
         connection.failures += 1
         connection.since = now + min(SWEEP_S * 2 ** min(connection.failures, 10), REOPEN_MAX_S)

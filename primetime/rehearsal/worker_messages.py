@@ -16,7 +16,9 @@ from primetime.rehearsal.browsers import Browsers
 from primetime.rehearsal.plan import Burst
 
 # Outcomes of requests, one byte each.
-UNANSWERED, ACKED, REFUSED = 0, 1, 2
+UNANSWERED = 0
+ACKED = 1
+REFUSED = 2
 
 ATTEMPT_TIMEOUT_S = 5.0  # a collector responds within 2 s, at worst with 503
 MAX_REFUSALS = 20  # distinct error messages to keep

@@ -27,7 +27,8 @@ from primetime.rehearsal.worker_messages import ATTEMPT_TIMEOUT_S, Tally, Worker
 
 REQUESTS_PER_S = 50_000  # a safe rate for one process
 CONNECTIONS_PER_PROCESS = 15_000  # a process may open 20,000 files
-START_IN_S, REMOTE_START_IN_S = 0.1, 1.0
+START_IN_S = 0.1
+REMOTE_START_IN_S = 1.0
 
 
 @dataclass(frozen=True)
@@ -90,7 +91,8 @@ def send(
     one, in equal parts if the plan has enough connections.
     Raises PrimetimeError, before anything is sent, if no collector is reachable.
     """
-    senders, plan = remote or [this_machine()], burst.plan
+    senders = remote or [this_machine()]
+    plan = burst.plan
     on_each = -(-processes(plan, sum(each.cpus for each in senders)) // len(senders))
     parts = shares(burst, collectors, min(on_each * len(senders), plan.connections, plan.requests), trust, token)
     crowd: list[_Process] = []
@@ -124,7 +126,8 @@ class _Process:
     """A generator process, or the ssh command that runs one."""
 
     def __init__(self, sender: Sender) -> None:
-        self.sender, pipe = sender, subprocess.PIPE
+        self.sender = sender
+        pipe = subprocess.PIPE
         self.child = subprocess.Popen(
             sender.command, env=child_environment(), stdin=pipe, stdout=pipe, stderr=pipe, text=True
         )

@@ -70,7 +70,8 @@ class Load:
 
     @property
     def steps(self) -> tuple[Step, Step, Step]:
-        question_s, after_s = self.join_s, self.join_s + self.answer_s
+        question_s = self.join_s
+        after_s = self.join_s + self.answer_s
         return (
             Step("join", "join", {"device": "phone"}, 0, self.join_s),
             Step("answer", "vote", {"poll": self.poll, "choice": "CHOICE"}, question_s, self.answer_s),

@@ -32,7 +32,8 @@ ShouldGiveUp = Callable[[], bool]  # whether to stop waiting
 T = TypeVar("T")
 
 WITHIN_S = 90.0  # HBase may be restarting
-POLL_S, RETRY_S = 0.1, 0.5
+POLL_S = 0.1
+RETRY_S = 0.5
 
 
 def fits(topology: Topology) -> bool:
@@ -65,7 +66,8 @@ def plant(
     Raises NotAsDeclared if a seeded show has other events, and PrimetimeError if the seeded state is not reached until
     `should_give_up`, by default WITHIN_S.
     """
-    topology, should_give_up = inventory.topology, should_give_up or after(WITHIN_S)
+    topology = inventory.topology
+    should_give_up = should_give_up or after(WITHIN_S)
     client = client_of(inventory)
     wanted = seeded.sha256(counts=client is not None)
     with closing(hbase_of(inventory)) as hbase:
@@ -110,16 +112,17 @@ def _missing(
 ) -> Sequence[bytes]:
     """The seed events of a show that are not stored. Raises NotAsDeclared for events of another seed or a rehearsal."""
     events = seeded.events[show]
-    if not (there := set(retry_until_available(partial(_names, hbase, show), should_give_up))):
+    stored = set(retry_until_available(partial(_names, hbase, show), should_give_up))
+    if not stored:
         return events
     known = {name: event for _, name, event in state_hash.cells_of(show, events)}
-    if others := there - known.keys():
+    if others := stored - known.keys():
         raise NotAsDeclared(
             f"{show} has {plural(len(others), 'event that does not belong', 'events that do not belong')} to seed "
             f"{seeded.seed}",
             f"run {topology.command('demo', 'reset', '--seed', str(seeded.seed))} to restore the seeded state",
         )
-    return [event for name, event in known.items() if name not in there]
+    return [event for name, event in known.items() if name not in stored]
 
 
 def _names(hbase: Hbase, show: str) -> list[bytes]:

@@ -25,7 +25,8 @@ FINALE_S = 3_300  # no viewer joins later
 
 _DATE = re.compile(r"-(\d{8})$")
 _START_FORMAT = "%Y%m%d %H:%M"
-_PRIME_TIME, _NO_DATE = "19:15", "20260103"  # UTC
+_PRIME_TIME = "19:15"  # UTC
+_NO_DATE = "20260103"
 _DEVICES = {"android": 0.49, "ios": 0.42, "web": 0.09}
 _SHARED_WITH = {"messenger": 0.7, "mail": 0.1, "link": 0.2}
 _TELLS = 0.08  # of the viewers share the show
@@ -84,17 +85,19 @@ def audience(show: str, seed: int) -> list[Viewer]:
 
 def encode(show: str, drawn: Iterable[Reaction], chance: Random) -> list[bytes]:
     """Give reactions their ids, and return them as events in order."""
-    began_ms, made = show_start_ms(show), []
+    began_ms = show_start_ms(show)
+    sortable = []
     for pos_ms, user, type_, data in drawn:
         id_ = ulid(began_ms + pos_ms, int(chance.random() * 2**40) << 40 | int(chance.random() * 2**40))
         event = {"id": id_, "show": show, "pos_ms": pos_ms, "user": user, "type": type_, "data": data}
-        made.append((pos_ms, id_, orjson.dumps(event)))
-    return [event for _, _, event in sorted(made)]
+        sortable.append((pos_ms, id_, orjson.dumps(event)))
+    return [event for _, _, event in sorted(sortable)]
 
 
 def show_start_ms(show: str) -> int:
     """The start of a show in epoch milliseconds: prime time on the date in its name."""
-    date = found[1] if (found := _DATE.search(show)) else _NO_DATE
+    match = _DATE.search(show)
+    date = match[1] if match else _NO_DATE
     try:
         began = datetime.strptime(f"{date} {_PRIME_TIME}", _START_FORMAT)
     except ValueError:  # the digits are not a date

@@ -26,7 +26,8 @@ def viewers(show: str, seed: int) -> list[Viewer]:
 
 def events(show: str, seed: int, suggestions: Suggestions) -> list[bytes]:
     """Events that name items where `suggestions` looks for them. A viewer opens neighbouring items of one taste."""
-    chance, drawn = Random(f"{seed} {show} items"), []
+    chance = Random(f"{seed} {show} items")
+    drawn = []
     for number, viewer in enumerate(viewers(show, seed)):
         first, taste = divmod(number, len(TASTES))
         for place in range(first, first + OPENED):

@@ -29,7 +29,8 @@ class Sender:
         should_give_up: Callable[[], bool],
         headers: Mapping[str, str],
     ) -> None:
-        self._should_give_up, self._headers = should_give_up, headers
+        self._should_give_up = should_give_up
+        self._headers = headers
         self._collectors = itertools.cycle([*collectors[first:], *collectors[:first]])
         self._connection: http_client.Connection | None = None
 
@@ -73,15 +74,15 @@ def send(
     Raises PrimetimeError if a batch is still refused when `should_give_up`.
     """
     bodies = [b"[" + b",".join(events[start : start + BATCH]) + b"]" for start in range(0, len(events), BATCH)]
-    mine = threading.local()
+    this_thread = threading.local()
     senders: list[Sender] = []
     progress(f"sending {plural(len(events), 'event')}")
 
     def one(body: bytes) -> None:
-        if not hasattr(mine, "sender"):
-            mine.sender = Sender(collectors, len(senders) % len(collectors), should_give_up, headers)
-            senders.append(mine.sender)
-        mine.sender.send(body)
+        if not hasattr(this_thread, "sender"):
+            this_thread.sender = Sender(collectors, len(senders) % len(collectors), should_give_up, headers)
+            senders.append(this_thread.sender)
+        this_thread.sender.send(body)
 
     try:
         with ThreadPoolExecutor(max_workers=AT_ONCE) as pool:

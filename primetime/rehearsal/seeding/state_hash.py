@@ -103,15 +103,15 @@ def counts_of(show: str, events: Iterable[bytes]) -> dict[str, str | Mapping[str
             poll, user, ballot = vote
             votes = polls.setdefault(poll, {})
             votes[user] = max(ballot, votes.get(user, ballot))
-    found: dict[str, str | Mapping[str, str]] = {
+    by_key: dict[str, str | Mapping[str, str]] = {
         f"count:{show}": {field: str(count) for field, count in counted.items()},
         f"total:{show}": str(counted.total()),
     }
     for poll, votes in polls.items():
         tally = Counter(choice for _, _, choice in votes.values())
-        found[f"tally:{show}:{poll}"] = {choice: str(users) for choice, users in tally.items()}
-        found[f"vote:{show}:{poll}"] = {user: f"{pos_ms}:{id_}:{c}" for user, (pos_ms, id_, c) in votes.items()}
-    return found
+        by_key[f"tally:{show}:{poll}"] = {choice: str(users) for choice, users in tally.items()}
+        by_key[f"vote:{show}:{poll}"] = {user: f"{pos_ms}:{id_}:{c}" for user, (pos_ms, id_, c) in votes.items()}
+    return by_key
 
 
 def _counted(client: Any, show: str) -> dict[str, str | Mapping[str, str]]:
@@ -119,9 +119,13 @@ def _counted(client: Any, show: str) -> dict[str, str | Mapping[str, str]]:
     hashes = [f"count:{show}"]
     for kind in ("tally", "vote"):
         hashes += client.scan_iter(f"{kind}:{show}:*", count=1000)
-    found: dict[str, str | Mapping[str, str]] = {key: values for key in hashes if (values := client.hgetall(key))}
-    total = client.get(f"total:{show}")
-    return found | ({f"total:{show}": total} if total else {})
+    by_key: dict[str, str | Mapping[str, str]] = {}
+    for key in hashes:
+        if values := client.hgetall(key):
+            by_key[key] = values
+    if total := client.get(f"total:{show}"):
+        by_key[f"total:{show}"] = total
+    return by_key
 
 
 def beside(hbase: Hbase, client: redis.Redis | None, shows: Iterable[str]) -> dict[str, int]:
