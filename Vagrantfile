@@ -1,5 +1,5 @@
 # The whole demo in one Debian VM, or without a box in Docker, on macOS, Windows or Linux: `vagrant up`.
-# See docs/start/demo.md.
+# See docs/start/demo.md. If a project's topology has a `vagrant:` provider, commands are for its hosts instead.
 #
 #   PRIMETIME_TOPOLOGY  a name in inventories/ (default: the project's, or demo)
 #   PRIMETIME_PORT      the port of the live page (default: 8300)
@@ -117,11 +117,18 @@ SCRIPT
 
 require_relative "vagrant/box_source" unless is_packaged
 require_relative "vagrant/demo_container" unless is_packaged
+require_relative "vagrant/handover" unless is_packaged
+require_relative "vagrant/project_machines" unless is_packaged
 
 public_boxes = Hash.new("bento/debian-12").update("libvirt" => "debian/bookworm64")
 unless is_packaged
-  boxes = Primetime::BoxSource.new("bookworm", [__dir__, source])
   state = File.expand_path(ENV["VAGRANT_DOTFILE_PATH"].to_s[/.+/] || ".vagrant", __dir__)
+  machines = Primetime::ProjectMachines.new(project, state, source) if project
+  if machines&.chosen?
+    machines.hand_over
+    return
+  end
+  boxes = Primetime::BoxSource.new("bookworm", [__dir__, source])
   container = Primetime::DemoContainer.new(state, source, project, each_file)
   is_container = container.choose { boxes.any?(public_boxes) }
 end

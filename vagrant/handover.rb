@@ -1,4 +1,5 @@
 # Passes a command of Vagrant to primetime, which runs it again with the cluster's machines, state folder and guards.
+# `primetime init` copies this into a project's Vagrantfile.
 
 require "shellwords"
 
@@ -9,18 +10,24 @@ module Primetime
     PROVIDERS = %i[lxc virtualbox vmware_desktop libvirt].freeze
     WITHOUT_MACHINES = %w[autocomplete box cloud global-status help init list-commands login plugin version].freeze
 
-    # Replaces this process, unless the command needs no machines.
-    def run(folder)
+    # Replaces this process, unless the command needs no machines. The block returns the path of primetime.
+    def run(folder, variables = {})
       words = expand_alias(ARGV)
       verb = words.grep_v(/\A-/).first
       wants_help = (words.take_while { |word| word != "--" } & %w[-h --help]).any?
       return if verb.nil? || wants_help || WITHOUT_MACHINES.include?(verb)
 
-      if Vagrant::Util::Platform.darwin?
-        abort "primetime: a machine for each host needs Linux: run `vagrant up` in #{REPO} for the demo in one VM"
+      command = [yield, "--from-vagrant", folder, Vagrant.user_data_path.to_s, provider.to_s]
+      Vagrant::Util::Env.with_original_env do
+        ENV.update(variables)
+        exec(*sudo, *command, *words)
       end
-      command = [File.join(REPO, "bin", "primetime"), "--from-vagrant", folder, Vagrant.user_data_path.to_s, provider.to_s]
-      Vagrant::Util::Env.with_original_env { exec(*sudo, *command, *words) }
+    end
+
+    # The absolute path of the command on the caller's PATH, which sudo does not search; nil without one.
+    def installed_program
+      path = Vagrant::Util::Env.with_original_env { Vagrant::Util::Which.which("primetime") }
+      File.expand_path(path) if path
     end
 
     def expand_alias(words)

@@ -59,6 +59,9 @@ def main() -> NoReturn:
     drivers.hides_paramiko = True
     environment.normalise()
     program.remember_name()
+    if sys.argv[1:2] == ["--from-vagrant"]:  # vagrant/handover.rb
+        gc.enable()
+        sys.exit(import_module("primetime.cli.from_vagrant").main(sys.argv[2:]))
     words = in_order(sys.argv[1:])
     own = _own_words(words)
     letters = "".join(word for word in own if re.fullmatch("-[qv]+", word))  # as in -vvv

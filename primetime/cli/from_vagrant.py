@@ -1,6 +1,6 @@
 """The program to which vagrant/handover.rb passes a command line of Vagrant.
 
-    python -m primetime.cli.from_vagrant FOLDER HOME PROVIDER WORD...
+    primetime --from-vagrant FOLDER HOME PROVIDER WORD...
 
 FOLDER and HOME are those that the caller's Vagrant would use, and PROVIDER is the first one that works there.
 """
@@ -13,7 +13,6 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from primetime.cli import environment
 from primetime.core import confirmation, interrupts, notices, program
 from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError
@@ -62,19 +61,14 @@ def run(console: Console, folder: str, home: str, usable: str, *words: str) -> i
     return code
 
 
-def main() -> int:
-    environment.normalise()
+def main(arguments: Sequence[str]) -> int:
     console = Console(False)
     notices.listen(lambda text: console.print_error(f"primetime: {text}"))
     confirmation.ask_with(console.ask if console.can_ask() else None)
     try:
         interrupts.install(console.acknowledge_interrupt)
-        return run(console, *sys.argv[1:])
+        return run(console, *arguments)
     except PrimetimeError as error:
         return console.fail(error.message, error.hint, error.exit_code)
     except KeyboardInterrupt:
         return console.fail("interrupted", "run the same command again to continue", 130)
-
-
-if __name__ == "__main__":
-    sys.exit(main())

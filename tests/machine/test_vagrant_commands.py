@@ -1,11 +1,14 @@
 """Vagrant's own commands on released clusters, for a user with sudo, and after edits of the topology."""
 
 import os
+import re
+import subprocess
 
 import pytest
 
 from primetime.core.paths import cache
 from primetime.machines.doctor import prerequisites
+from tests.support import installed
 from tests.support.checkouts import checkout
 from tests.support.hosts.vagrant_cli import VagrantCli, gone
 
@@ -104,3 +107,24 @@ def test_vagrant_works_alone_on_windows_and_beside_a_user_s_released_vm(cli, tmp
     assert cli.states() == {"one-1": "not_created"}
     assert "on a Debian machine" in cli.vagrant("provision", 1)
     assert "has protect_data" in cli.vagrant("destroy -f", 1)
+
+
+def test_a_project_s_vagrant_acts_on_its_machines_with_an_installed_package(cli, tmp_path):
+    programs = installed.install(tmp_path) / "bin"
+    with installed.outside(tmp_path):
+        subprocess.run([programs / "primetime", "init", NAME], check=True)
+        (tmp_path / NAME / "inventories" / cli.topology.name).write_text(TOPOLOGY)
+
+        def in_project(line, code=0):
+            variables = f"unset PRIMETIME_TOPOLOGY; PATH={programs}:$PATH"
+            return cli.shell(f"{variables}; cd {tmp_path}/{NAME}/inventories; {line}", code)
+
+        in_project("primetime up")
+        assert re.search(r"one-1 +running \(lxc\)", in_project("vagrant status"))
+        in_project("vagrant halt")
+        assert cli.states() == {"one-1": "stopped"}
+        in_project("vagrant up one-1")
+        assert in_project("vagrant ssh one-1 -- hostname").splitlines()[-1] == "one-1"
+        assert "needs the command primetime" in in_project("PATH=/usr/bin:/bin PRIMETIME_SOURCE=/ vagrant halt", 1)
+        in_project("vagrant destroy -f")
+    assert gone(NAME) == []

@@ -24,7 +24,7 @@ README = """\
 | `group_data/` | settings that override primetime's defaults |
 | `roles/`, `templates/`, `deploy.py` | your own roles, if you need any |
 | `drills/` | scenarios with traffic and faults, in plain sentences |
-| `Vagrantfile` | `vagrant up` runs the demo in a VM or in Docker, on any laptop |
+| `Vagrantfile` | `vagrant up` runs the demo in a VM or in Docker, or the hosts of a `vagrant:` provider |
 | `box-catalog.txt` | the address from which Vagrant gets that VM's Debian box |
 | `primetime.toml` | the default topology, used without `-t` |
 
