@@ -17,48 +17,16 @@ from pathlib import Path
 from primetime.artifacts import jars, programs
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
-from primetime.core.paths import REPO
+from primetime.core.paths import REPO, program_beside
 from primetime.core.progress import Progress
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.tool_environment import tool_environment
 from primetime.rolespec.settings import settings_classes
 
 FOLDER = "/opt/primetime/classes"
-# In /dev/shm: all daemons may write there, whatever their sandbox allows.
-_RECORD = """
-mkdir -p {folder}
-for unit in {units}; do
-    echo "CLASSES=-XX:ArchiveClassesAtExit=/dev/shm/$unit.jsa" > {folder}/$unit.env
-done
-"""
-_ACTIVATE = """
-systemctl stop {units}
-for unit in {units}; do
-    rm -f {folder}/$unit.env
-    if test -s /dev/shm/$unit.jsa; then
-        install -m 644 /dev/shm/$unit.jsa {folder}/
-        echo "CLASSES=-XX:SharedArchiveFile={folder}/$unit.jsa" > {folder}/$unit.env
-    fi
-    rm -f /dev/shm/$unit.jsa
-done
-"""
-
 LIST = REPO / "jars/classes.xz"
 _OF_JAVA = re.compile(rb"@lambda-form|(@lambda-proxy )?(java|javax|jdk|sun|com/sun)/")
-# $0 is the folder with the jars, followed by the units. Standard input: the names of the classes.
-# While it archives, Java does not enlarge its table of symbols, and the jars have 350,000.
-# At a random address, each daemon would rewrite the pointers in the archive, and keep a copy of its pages.
-_DUMP = """
-cat > /run/classes
-mkdir -p {folder}
-list=-XX:SharedClassListFile=/run/classes archive=-XX:SharedArchiveFile={folder}/all.jsa
-quick="-XX:+UseSerialGC -XX:+IgnoreUnrecognizedVMOptions -XX:+UnlockExperimentalVMOptions -XX:SymbolTableSize=524288"
-java -Xshare:dump $quick $list $archive -cp "$0/*" >/run/said 2>&1 || {{ grep -v 'Preload Warning' /run/said; exit 1; }}
-for unit in "$@"; do
-    echo "CLASSES=$archive -XX:ArchiveRelocationMode=0" > {folder}/$unit.env
-done
-"""
-DUMP = _DUMP.format(folder=FOLDER)
+DUMP = program_beside(__file__, "dump_classes.sh", FOLDER=FOLDER)
 
 Run = Callable[[str], str]  # runs a script on a host and returns its output
 
@@ -121,14 +89,16 @@ def _local_java(archive: Path) -> list[str]:
 
 def record(groups: Iterable[str], run: Run) -> None:
     """Have a host's daemons write an archive when they end. Call this before the host is converged."""
-    if found := units(groups):
-        run(_RECORD.format(folder=FOLDER, units=" ".join(found)))
+    daemons = units(groups)
+    if daemons:
+        run(program_beside(__file__, "record_classes.sh", FOLDER=FOLDER, UNITS=" ".join(daemons)))
 
 
 def activate(groups: Iterable[str], run: Run) -> None:
     """Stop a host's daemons, and have them map the archives that they wrote from the next start on."""
-    if found := units(groups):
-        run(_ACTIVATE.format(folder=FOLDER, units=" ".join(found)))
+    daemons = units(groups)
+    if daemons:
+        run(program_beside(__file__, "activate_classes.sh", FOLDER=FOLDER, UNITS=" ".join(daemons)))
 
 
 keep = activate  # the released name

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import ssl
 import warnings
 from contextlib import closing
@@ -9,6 +10,7 @@ from contextlib import closing
 from cryptography import x509
 
 from primetime.core import connections
+from primetime.core.paths import program_beside
 
 FOLDER = "/etc/primetime/collector-tls"
 APP_PEM = "/etc/primetime/app/certificate.pem"
@@ -19,23 +21,13 @@ _SERVERS = {
     "app_web": (APP_PEM, APP_PEM, "app-front", "primetime-app-web"),
     "collector": (f"{FOLDER}/tickets.key", f"{FOLDER}/certificate.pem", "collector", "primetime-collector"),
 }
-_READ = """
-set -e; umask 077
-pem=$(cat)
-printf '%s\\n' "$pem" | tail -n 1 | grep -q '^-----END .*PRIVATE KEY-----$'
-"""
-_REPLACE = """test -f {0} || exit {code}
-new={1}.next
-printf '%s\\n' "$pem" >$new
-chown {2}:{2} $new; chmod 400 $new; sync $new
-mv $new {1}
-systemctl reload {3}
-"""
+_INSTALL = program_beside(__file__, "install_certificate.sh", NOT_CONVERGED=NOT_CONVERGED)
 
 
 def install_script(*groups: str) -> str:
     """A script that installs the PEM on standard input as a converge would. It refuses a truncated one."""
-    return _READ + "".join(_REPLACE.format(*_SERVERS[group], code=NOT_CONVERGED) for group in groups)
+    calls = [shlex.join(["install_for", *_SERVERS[group]]) for group in groups]
+    return "\n".join(["", _INSTALL, *calls, ""])  # callers put their own first line before it
 
 
 def served(address: str, port: int) -> x509.Certificate | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shlex
 import sys
 import threading
 from collections.abc import Iterator
@@ -170,6 +171,11 @@ def child_environment() -> dict[str, str]:
 places = search_path  # the released name
 
 
-def program_beside(module: str, name: str) -> str:
-    """The text of a program in the folder of the file `module`, for `sh -c` or `python -c`, without its #! line."""
-    return re.sub(r"\A#!.*", "", Path(module).with_name(name).read_text())
+def program_beside(module: str, name: str, **variables: object) -> str:
+    """The text of a program in the folder of the file `module`, for `sh -c` or `python -c`, without its #! line.
+
+    A shell program gets the `variables` in that line's place.
+    """
+    program = re.sub(r"\A#!.*", "", Path(module).with_name(name).read_text())
+    assignments = [f"{variable}={shlex.quote(str(value))}" for variable, value in variables.items()]
+    return " ".join(assignments) + program

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from primetime.core import ssh_logins, urgency
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.paths import page
+from primetime.core.paths import page, program_beside
 from primetime.core.waiting import load_factor, stretch
 
 CONNECT_S, SCRIPT_S = 10, 60.0
@@ -25,9 +25,8 @@ _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _SUDO = f'sudo -n -H env -C /root PATH={_PATH} SSH_CONNECTION="$SSH_CONNECTION"'
 _NO_ANSWER = ("timed out", "No route to host", "is unreachable")
 _MARKER = "--primetime-output--"
-# ssh keeps the process id, and so gets the caller's signals. Without a marker, the login's last line is the error.
-_DROP_GREETING = f"""exec "$0" "$@" > >(
-while read -r line; do [[ $line != *{_MARKER}* ]] || exec cat; last=$line; done; test -z "$last" || echo "$last" >&2)"""
+# ssh keeps the process id, and so gets the caller's signals.
+_DROP_GREETING = program_beside(__file__, "ssh_drop_greeting.sh", MARKER=_MARKER)
 
 
 def login_limit(seconds: float = CONNECT_S) -> int:

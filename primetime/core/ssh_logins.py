@@ -21,6 +21,7 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from primetime.core.paths import program_beside
 from primetime.core.waiting import pause
 
 FOLDER_VARIABLE = "PRIMETIME_LOGINS"  # lends the logins to a child process, and gives ssh_jump.py its folder
@@ -30,17 +31,9 @@ SSH_ERROR = 255
 TIMED_OUT = "the login timed out"
 
 # The shells ignore SIGINT, because a command may need its connections to clean up after Ctrl-C.
-_HOLD_LOGIN = """trap '' INT; exec 3<&0 </dev/null
-(read -r _ <&3; kill 0) &
-"$@"; code=$?; kill $!; exit $code"""
-# This one stays in the command's process group, because only that may read the terminal.
-_HOLD_LOGIN_AT_TERMINAL = """trap '' INT HUP; exec 3<&0 </dev/null
-"$@" & ssh=$!
-(read -r _ <&3; kill $ssh) &
-trap 'kill $ssh' TERM; wait $ssh; code=$?; kill $!; exit $code"""
-_HOLD_FOLDER = """trap '' INT; read -r _
-for socket in "$0"/jump-*; do test ! -S "$socket" || ssh -F none -S "$socket" -O exit jump; done
-rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"""
+_HOLD_LOGIN = program_beside(__file__, "ssh_hold_login.sh")
+_HOLD_LOGIN_AT_TERMINAL = program_beside(__file__, "ssh_hold_login_at_terminal.sh")
+_HOLD_FOLDER = program_beside(__file__, "ssh_hold_folder.sh")
 _MASTER = ("-N", "-oControlMaster=yes", "-oControlPersist=no", "-oLogLevel=INFO")  # INFO tells why a port was refused
 # ssh's messages after those of a proxy command that has failed
 _AFTER_PROXY = ("kex_exchange_identification: Connection closed", "Connection closed by UNKNOWN", "stdio forwarding")

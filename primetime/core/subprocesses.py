@@ -12,15 +12,11 @@ from functools import cache
 from pathlib import Path
 
 from primetime.core import waiting
+from primetime.core.paths import program_beside
 
 # The kernel sends the signal when the starting *thread* ends, so callers must wait for the command in the same thread.
 # The test of $PPID covers a parent that died before setpriv ran.
 _DIES_WITH_PARENT = ("setpriv", "--pdeathsig", "KILL", "sh", "-c", '[ "$PPID" = "$0" ] && exec "$@"')
-# Without setpriv (macOS), a second process checks both once a second.
-_WATCHES_PARENT = """
-(while kill -0 $$; do kill -0 "$0" || { kill -9 $$; exit; }; sleep 1; done) </dev/null >/dev/null 2>&1 &
-exec "$@"
-"""
 _TASKS = Path("/proc/self/task")
 
 
@@ -31,7 +27,9 @@ def dies_with_parent(command: Sequence[str]) -> list[str]:
 
 @cache
 def _wrapper() -> tuple[str, ...]:
-    return _DIES_WITH_PARENT if shutil.which("setpriv") else ("sh", "-c", _WATCHES_PARENT)
+    if shutil.which("setpriv"):
+        return _DIES_WITH_PARENT
+    return "sh", "-c", program_beside(__file__, "watch_parent.sh")  # for macOS
 
 
 def interrupt() -> None:

@@ -12,6 +12,7 @@ from dataclasses import asdict, replace
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
+from primetime.core.paths import program_beside
 from primetime.inventory import cluster_record
 from primetime.inventory.availability import AT_ONCE
 from primetime.inventory.model import Inventory
@@ -19,13 +20,7 @@ from primetime.topology import Topology, membership
 from primetime.topology.membership import JOURNALNODE, NAMENODE, REDIS, ZOOKEEPER, Membership
 
 NAME, FORMAT = "members", 1
-# A member's file counts only with its data: a new EC2 instance writes the declared members before it has joined them.
-SURVEY = """
-test ! -d /etc/primetime || sed 's/^/host /' /etc/hosts
-! ls /var/lib/zookeeper/version-2/snapshot.* >/dev/null 2>&1 || cat /etc/primetime/zookeeper/zoo.cfg || true
-test ! -e /var/lib/hdfs/name/current/VERSION || cat /etc/primetime/hdfs/namenode/hdfs-site.xml || true
-test ! -e /etc/primetime/redis/redis.conf || echo has redis
-"""
+SURVEY = program_beside(__file__, "member_survey.sh")
 
 
 def read(topology: Topology) -> Membership | None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.ssh import Host
 from primetime.inventory.model import Inventory
 from primetime.rolespec.settings import settings_classes
@@ -21,15 +22,7 @@ _SIGNS_OF_DATA = {
     NAMENODE: "/var/lib/hdfs/name/current",
     "hdfs_datanode": "/var/lib/hdfs/data/current/*/current/finalized /var/lib/hdfs/data/current/*/current/rbw",
 }
-# A disk that is not mounted also looks empty, but a converge has then enabled the service after its first start.
-_FUNCTION = """unstarted() {
-    for unit in $2; do
-        ! systemctl -q is-active "$unit" || return 0
-        ! systemctl -q is-enabled "$unit" 2>/dev/null || return 0
-    done
-    [ -z "$3" ] || [ -z "$(find $3 -type f -print -quit 2>/dev/null)" ] || return 0
-    echo "$1"
-}"""
+_FUNCTION = program_beside(__file__, "unstarted.sh")
 
 
 def among(groups: Iterable[str], run: Callable[[str], str]) -> list[str]:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from primetime.core import program
 from primetime.core.errors import UsageError
+from primetime.core.paths import program_beside
 from primetime.core.quantities import seconds
 from primetime.logs.line import OURS, SEVERITIES
 
@@ -59,20 +60,25 @@ class Query:
             words += [f"--priority={self.severity}"]
         if self.pattern:
             words += [f"--grep={self.pattern}"]
-        if self.only_unsent:  # a cursor has the time of its line, in hexadecimal microseconds; the last --since counts
-            return (
-                f"sent=$(sed -n 's/.*;t=\\([0-9a-f]*\\).*/\\1/p' {CURSOR_FOLDER}/cursor 2>/dev/null); "
-                f"sent=$((0x0$sent / 1000000 - {OVERLAP_S})); "
-                f"[ $sent -gt {math.ceil(self.since.timestamp())} ] || sent=; "
-                + (f"[ ${{sent:-0}} -lt {int(self.until.timestamp())} ] || exit 0; " if self.until else "")
-                + f"exec {shlex.join(words)} ${{sent:+--since=@$sent}}"
-            )
+        if self.only_unsent:
+            return self._for_unsent_lines(words)
         if self.of_hosts is None:
             return shlex.join(words)
         reading = in_log_store(self.of_hosts, words)
         if self.checks_store:
             return f'state=$(systemctl is-active {STORE_UNIT}) || echo "{STORE_STATE}$state"; exec {reading}'
         return reading
+
+    def _for_unsent_lines(self, journalctl: Sequence[str]) -> str:
+        script = program_beside(
+            __file__,
+            "read_unsent.sh",
+            CURSOR=f"{CURSOR_FOLDER}/cursor",
+            OVERLAP_S=OVERLAP_S,
+            SINCE_S=math.ceil(self.since.timestamp()),
+            UNTIL_S=int(self.until.timestamp()) if self.until else "",
+        )
+        return shlex.join(["exec", "sh", "-c", script, "read-unsent", *journalctl])
 
 
 def in_log_store(hosts: Sequence[str], journalctl: Sequence[str]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from primetime.artifacts.release.runtime import Building, Runtime
+from primetime.core.paths import program_beside
 
 GEMS = "vendor/bundle"  # in the app's folder; the configuration beside it tells Bundler so
 PACKAGES = (
@@ -10,22 +11,7 @@ PACKAGES = (
     *("libyaml-dev", "zlib1g-dev", "libssl-dev", "libffi-dev", "libpq-dev", "libsqlite3-dev", "libxml2-dev"),
     "libxslt1-dev",
 )
-# Gems that the hosts get as Debian packages (`app: packages:`) are not installed again.
-_INSTALL = f"""
-if BUNDLE_PATH__SYSTEM=true BUNDLE_FROZEN=true bundle check >/dev/null 2>&1; then
-    bundle config set --local path.system true
-    exit
-fi
-bundle config set --local deployment true
-bundle config set --local path {GEMS}
-bundle config set --local without development:test
-bundle install --jobs 4 --quiet $(test -d vendor/cache && echo --local)  # where the app brings its gems
-rm -rf {GEMS}/ruby/*/cache {GEMS}/ruby/*/bundler/gems/*/.git
-find {GEMS} -name '*.o' -delete
-if test -f bin/rails && test -d app/assets; then
-    SECRET_KEY_BASE_DUMMY=1 RAILS_ENV=production bundle exec rails assets:precompile
-fi
-"""
+_INSTALL = program_beside(__file__, "install_gems.sh", GEMS=GEMS)
 
 
 def _bring(building: Building) -> None:

@@ -12,17 +12,11 @@ from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
+from primetime.core.paths import program_beside
 from primetime.drivers.nspawn import commands, host_files, snapshots
 from primetime.drivers.nspawn.state import Network, NodeRecord
 
-# Runs in a mount namespace of its own. The empty upper folder is there because overlayfs needs two lower ones.
-_COPY = """
-cd "$1"; node=$2 layers=$3 into=$4; shift 4
-mount -t overlay overlay -o "ro,lowerdir=$node/upper:$layers" "$node/root"
-cd "$node/root"
-for path; do if [ -e "$path" ] || [ -L "$path" ]; then cp -a --parents -- "$path" "$into"; fi; done
-sync -f "$into"
-"""
+_COPY = program_beside(__file__, "copy_kept_files.sh")
 
 
 def rebuild(network: Network, old: NodeRecord, new: NodeRecord, kept: Collection[str]) -> None:

@@ -11,6 +11,7 @@ from contextlib import suppress
 from primetime.core import history, parallel, ssh, urgency
 from primetime.core.errors import PrimetimeError
 from primetime.core.history import Entry
+from primetime.core.paths import program_beside
 from primetime.drivers.ssh.login import config_for
 from primetime.drivers.ssh.on_server import STATE
 from primetime.drivers.ssh.site import UNREACHABLE, ReachedServer, Site, in_parallel
@@ -19,10 +20,7 @@ FILE = f"{STATE}/history"
 JOB_FOLDER = "/etc/primetime/backup"  # the scheduled backup cannot read STATE
 _COPY = f"{JOB_FOLDER}/{history.JOB_FILE}"
 _NOT_CLAIMED = 3
-# A lost connection may end the input, and a crash the file, within a line.
-_APPEND = f"""umask 077; test -z "$(tail -c1 {FILE} 2>/dev/null)" || echo >>{FILE}
-grep --line-buffered '}}$' >>{FILE} && sync {FILE} || exit 1
-test ! -d {JOB_FOLDER} || install -m 644 {FILE} {_COPY}"""
+_APPEND = program_beside(__file__, "append_history.sh", HISTORY=FILE, JOB_FOLDER=JOB_FOLDER, JOB_COPY=_COPY)
 
 
 def append(site: Site, entries: Sequence[Entry], within_s: float) -> None:

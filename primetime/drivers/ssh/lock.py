@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 
 from primetime.core import host_knowledge, identity, ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.refusals import Locked
 from primetime.core.waiting import stretch
 from primetime.drivers.ssh.site import LOCK, ReachedServer
@@ -20,10 +21,7 @@ HEARTBEAT_S = 10
 ABANDONED_S = 120  # without a heartbeat, for example from a laptop that has lost its network
 END_S = 30
 _LOCKED = "locked"
-_HOLD = f"""umask 077; exec 9<>{LOCK}
-flock -w 2 9 || {{ cat {LOCK}; exit; }}
-echo "$0" >{LOCK}; echo {_LOCKED}
-while read -rt {ABANDONED_S}; do :; done"""
+_HOLD = program_beside(__file__, "hold_lock.sh", LOCK=LOCK, LOCKED=_LOCKED, ABANDONED_S=ABANDONED_S)
 
 
 @contextmanager

@@ -11,16 +11,14 @@ import re
 import shlex
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 
+from primetime.core.paths import program_beside
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, BEGIN, END, STATE, with_block
 
 Run = Callable[[str], str]  # runs a shell command on the host as root, and returns its output
 
 REVOKED = "# revoked: "
 DEFAULT_FILES = f"{AUTHORIZED_KEYS} {AUTHORIZED_KEYS}2"  # of sshd
-READ_OWN_FILES = (
-    'for user in root $SUDO_USER; do file=$(getent passwd "$user" | cut -d: -f6)/'
-    f'{AUTHORIZED_KEYS}; test ! -e "$file" || cat "$file"; echo; done'
-)
+READ_OWN_FILES = program_beside(__file__, "read_own_keys.sh", AUTHORIZED_KEYS=AUTHORIZED_KEYS)
 
 
 def keys_in(text: str) -> set[str]:

@@ -22,6 +22,7 @@ from typing import Any, TypeVar
 from primetime.core import deletion, host_knowledge, ssh, urgency
 from primetime.core.distributions import READ_RELEASE
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.ssh_logins import reason
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import scale_by_load
@@ -41,25 +42,16 @@ SERVERS = "servers"  # the record of all claimed servers
 FREE, OURS, RELEASED, FOREIGN, UNREACHABLE = "free", "ours", "released", "foreign", "unreachable"
 DAMAGED = f"has a damaged file in {on_server.STATE}"
 
-# A data folder counts as occupied only with content, since an empty disk may be mounted there.
-_SURVEY = f"""
-echo "architecture $(dpkg --print-architecture 2>/dev/null)"
-echo "release $( {READ_RELEASE})"
-echo "connection $SSH_CONNECTION"
-echo "python $(command -v python3)"
-test ! -e /etc/primetime/version || echo "converged yes"
-echo addresses $(ip -4 -o address 2>/dev/null | sed -n 's,.* inet \\([0-9.]*\\).*,\\1,p')
-echo occupied $(ls -d {" ".join(deletion.OUR_FOLDERS)} 2>/dev/null; test -e {on_server.STATE}/claim ||
-    for path in /{" /".join(on_server.OUR_DATA)}; do
-        test -d "$path" && ! ls -A "$path/" 2>&1 | grep -qvxF lost+found || ls -d "$path" 2>/dev/null
-    done)
-for name in claim records; do
-    test ! -e {on_server.STATE}/$name || {{ printf '%s ' $name; cat {on_server.STATE}/$name; }} || exit
-done
-test ! -e {LOCK} || flock -ns {LOCK} true || echo "lock $(cat {LOCK})"
-set -- {SECRETS_FOLDER}/*
-test ! -e "$1" || grep -aHZ '' "$@" || test $? = 1
-"""
+_SURVEY = program_beside(
+    __file__,
+    "survey.sh",
+    STATE=on_server.STATE,
+    SECRETS=SECRETS_FOLDER,
+    LOCK=LOCK,
+    OUR_FOLDERS=" ".join(deletion.OUR_FOLDERS),
+    OUR_DATA=" ".join(f"/{pattern}" for pattern in on_server.OUR_DATA),
+    READ_RELEASE=READ_RELEASE,
+)
 
 
 @dataclass(frozen=True)
@@ -288,9 +280,11 @@ def share_records(found: Iterable[ReachedServer]) -> None:
 
 def _store(keepers: Iterable[ReachedServer], records: Mapping[str, tuple[int, str]]) -> None:
     content = f"{json.dumps(records)}\n"
-    if behind := [each for each in keepers if each.records != records]:
+    behind = [keeper for keeper in keepers if keeper.records != records]
+    if behind:
+        script = program_beside(__file__, "replace_records.sh", STATE=on_server.STATE, SIZE=len(content))
         try:
-            in_parallel(lambda each: each.run(_replacing_records(len(content)), content), behind)
+            in_parallel(lambda keeper: keeper.run(script, content), behind)
         finally:
             host_knowledge.forget()
 
@@ -310,15 +304,6 @@ def _attempt(command: list[str], content: str, within_s: float) -> tuple[int, st
     except subprocess.TimeoutExpired:
         return 1, "", f"timed out after {within_s:.0f} s"
     return done.returncode, done.stdout, reason(done.stderr) or f"exit code {done.returncode}"
-
-
-def _replacing_records(size: int) -> str:
-    """The command that takes the records from its input. A connection that breaks looks like the input's end."""
-    return (
-        f"cd {on_server.STATE} && find . -maxdepth 1 -name 'records.*' -mmin +60 -delete && "
-        f"trap 'rm -f records.$$' EXIT && cat >records.$$ && test $(wc -c <records.$$) = {size} && "
-        "sync records.$$ && mv records.$$ records && sync ."
-    )
 
 
 @cache

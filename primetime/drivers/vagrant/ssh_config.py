@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.ssh import command as ssh_command
 from primetime.core.ssh_config import Host
 from primetime.core.waiting import stretch
@@ -27,25 +28,8 @@ from primetime.drivers.vagrant.project import Project
 
 RESPONSE_TIMEOUT_S = 60
 _ADMITTED = "primetime_admitted"  # vagrant deletes it with the machine, so a new one of that name is noticed
-# $0: our public key. Prints the host key that sshd presents.
-_ADMIT = """
-set -e
-install -d -m 700 /root/.ssh
-touch /root/.ssh/authorized_keys
-chmod 600 /root/.ssh/authorized_keys
-grep -qxF "$0" /root/.ssh/authorized_keys || echo "$0" >> /root/.ssh/authorized_keys
-cut -d " " -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub
-"""
-# $1: vagrant's well-known initial key, which is not needed in addition to ours (vagrant/lxc-template).
-# $2: the machine's name: a restored snapshot has that of its container.
-_REPLACE_KEY = """
-theirs=/home/vagrant/.ssh/authorized_keys
-if grep -qxF "$1" $theirs && grep -qxF "$0" $theirs; then
-    rest=$(grep -vxF "$1" $theirs)
-    echo "$rest" > $theirs
-fi
-test "$(uname -n)" = "$2" || { echo "$2" > /etc/hostname; hostname "$2"; }
-"""
+_ADMIT = program_beside(__file__, "admit_key.sh")
+_REPLACE_KEY = program_beside(__file__, "replace_first_key.sh")
 
 
 def read_vagrant_configs(project: Project, machines: list[str]) -> dict[str, str]:

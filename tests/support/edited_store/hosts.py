@@ -146,7 +146,7 @@ class Hosts:
     def _read(self, host, script):
         if record.READ_COMMAND in script:
             return host.record
-        if script.startswith("unstarted()"):
+        if "unstarted()" in script:
             asked = {group: host.service(group) for group in re.findall(r"^unstarted (\w+)", script, re.MULTILINE)}
             return " ".join(group for group, it in asked.items() if not (it.runs or it.is_enabled or it.has_data))
         if "systemctl show" in script:

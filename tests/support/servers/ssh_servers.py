@@ -36,7 +36,7 @@ NAME, PREFIX, GATE = "test-logins", "127.93.0", "gate"
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
 ROLES = {"store": STORE, "redis": ["redis"], "watch": ["monitoring"], "collector": ["collector", "shipper"]}
 _SURVEY = "--print-architecture 2>/dev/null"
-_HARMLESS = (_SURVEY, f"9<>{site.LOCK}", "cat >records.", f"{on_server.STATE}/history")
+_HARMLESS = (_SURVEY, '9<>"$LOCK"', "cat >records.", f"{on_server.STATE}/history")
 
 
 def in_background(work, *arguments):
