@@ -210,7 +210,7 @@ class Console:
         self._stage, self._stage_began = name, time.monotonic()
         self.progress("")
         if self._is_brief() and not self.quiet:
-            print(f"    {name}{self._left()}", file=sys.stderr, flush=True)
+            print(f"    {name}{self._time_note()}", file=sys.stderr, flush=True)
         with self._ticking():
             yield
         seconds = round(time.monotonic() - self._stage_began, 1)
@@ -253,7 +253,7 @@ class Console:
         print(f"{line}: {self._doing}" if self._doing else line, file=sys.stderr, flush=True)
 
     def _line(self) -> str:
-        return f"{self._stage}{self._left()}: {self._doing}" if self._stage else self._doing
+        return f"{self._stage}{self._time_note()}: {self._doing}" if self._stage else self._doing
 
     def _draw(self) -> None:
         self._wipe()
@@ -284,21 +284,21 @@ class Console:
             ended.set()
             ticker.join()
 
-    def _left(self) -> str:
+    def _time_note(self) -> str:
         """The elapsed time of the stage, or the remaining time of all stages."""
         done = {stage["name"] for stage in self.stages}
-        spent = time.monotonic() - self._stage_began
+        spent_s = time.monotonic() - self._stage_began
         expected = dict(self._expected)
-        left = sum(
-            max(0.0, seconds - (spent if name == self._stage else 0))
-            for name, seconds in self._expected
-            if name not in done
-        )
-        if not left:
-            return f" ({spent:.0f} s)" if self._live and spent >= TICK_S else ""
-        if self._stage in expected and spent > expected[self._stage] + TICK_S:
-            return f" ({spent:.0f} s, slower than expected; about {left:.0f} s for the rest)"
-        return f" (about {left:.0f} s left)"
+        remaining_s = 0.0
+        for name, expected_s in self._expected:
+            if name not in done:
+                used_s = spent_s if name == self._stage else 0
+                remaining_s += max(0.0, expected_s - used_s)
+        if not remaining_s:
+            return f" ({spent_s:.0f} s)" if self._live and spent_s >= TICK_S else ""
+        if self._stage in expected and spent_s > expected[self._stage] + TICK_S:
+            return f" ({spent_s:.0f} s, slower than expected; about {remaining_s:.0f} s for the rest)"
+        return f" (about {remaining_s:.0f} s left)"
 
     def _note(self, text: str, *, is_work: bool = True) -> None:
         if self.log:

@@ -78,7 +78,8 @@ def link_kinds(links: Mapping[str, str]) -> dict[str, str]:
 
 def our_parents(paths: Iterable[str]) -> set[str]:
     """The folders above these paths that are in /etc/primetime or /opt/primetime."""
-    return {str(parent) for path in paths for parent in Path(path).parents if _is_in_our_folders(parent)}
+    parents = {parent for path in paths for parent in Path(path).parents}
+    return {str(parent) for parent in parents if _is_in_our_folders(parent)}
 
 
 def outermost(paths: Iterable[str]) -> list[str]:
@@ -113,8 +114,10 @@ class _Deletion:
     def __init__(self, paths: Mapping[str, str], dry: bool) -> None:
         self.deleted: list[str] = []
         self.kept: dict[str, str] = {}
-        self._kinds, self._dry = {Path(path): kind for path, kind in paths.items()}, dry
-        self._parents = {parent for path, kind in self._kinds.items() if kind != SPARED for parent in path.parents}
+        self._kinds = {Path(path): kind for path, kind in paths.items()}
+        self._dry = dry
+        to_delete = [path for path, kind in self._kinds.items() if kind != SPARED]
+        self._parents = {parent for path in to_delete for parent in path.parents}
         self._spared_parents = {parent for path in self._kinds for parent in path.parents} - self._parents
         self._mounts = mount_points()
         self._visited: set[Path] = set()

@@ -43,7 +43,8 @@ def full_disk_hint() -> str:
 def _full() -> dict[str, int]:
     """Full places, with their free MB."""
     places = (cache(), STATE, home(), Path(tempfile.gettempdir()))
-    return {str(path): free for path in places if (free := free_mb(path)) < FULL_MB}
+    free_by_place = {str(path): free_mb(path) for path in places}
+    return {place: free for place, free in free_by_place.items() if free < FULL_MB}
 
 
 def free_mb(path: Path) -> int:

@@ -29,7 +29,15 @@ def download_error(message: str, output: str) -> PrimetimeError:
     """An error with the end of the program's `output`, and with the line of a known cause wherever it stands."""
     lines = [line.strip() for line in _HIDDEN.sub("", output).splitlines()]
     lines = list(dict.fromkeys(line for line in lines if line and not _NOISE.match(line)))
-    causes = (([line], hint) for pattern, hint in _CAUSES.items() for line in lines if re.search(pattern, line, re.I))
-    cause, hint = next(causes, (lines[:1], "fix this, and run the command again"))
+    cause, hint = _find_cause(lines)
     shown = "; ".join(line for line in lines if line in (*cause, *lines[-MAX_LINES:]))
     return PrimetimeError(f"{message} ({shown})", hint.format(page=page("start/install.md")))
+
+
+def _find_cause(lines: list[str]) -> tuple[list[str], str]:
+    """The line of a known cause, or else the first line, and the hint for it."""
+    for pattern, hint in _CAUSES.items():
+        for line in lines:
+            if re.search(pattern, line, re.I):
+                return [line], hint
+    return lines[:1], "fix this, and run the command again"

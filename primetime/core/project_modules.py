@@ -55,18 +55,24 @@ def imported_names(skips: Callable[[Path], bool] = lambda _: False) -> list[str]
     """
     if project() == REPO:
         return []
-    waiting, found = [*_ENTRIES, *(["config.py"] if has_config() else [])], set[str]()
+    waiting = list(_ENTRIES)
+    if has_config():
+        waiting.append("config.py")
+    reached = set[str]()
     while waiting:
         name = waiting.pop()
-        if name not in found and (files := source_files(project() / name, "**/*.py")):
-            found.add(name)
-            modules = {module for file in files if not skips(file) for module in _imports(file)} - {
-                "primetime",
-                "pyinfra",
-                *sys.stdlib_module_names,
-            }
-            waiting += [*modules, *(f"{module}.py" for module in modules)]
-    return sorted(found - {*_ENTRIES})
+        if name in reached:
+            continue
+        files = source_files(project() / name, "**/*.py")
+        if not files:
+            continue
+        reached.add(name)
+        searched = [file for file in files if not skips(file)]
+        imported = {module for file in searched for module in _imports(file)}
+        own_modules = imported - {"primetime", "pyinfra", *sys.stdlib_module_names}
+        waiting += own_modules
+        waiting += [f"{module}.py" for module in own_modules]
+    return sorted(reached - {*_ENTRIES})
 
 
 def _imports(file: Path) -> Iterator[str]:

@@ -91,7 +91,10 @@ class SharedLogin:
             return TIMED_OUT
         lines = self.messages().splitlines()
         refusals = [line for line in lines if "open failed" in line]  # by the jump host, or later of ports
-        lines = [line for line in lines if line not in refusals] if self._was_open else refusals or lines
+        if self._was_open:
+            lines = [line for line in lines if line not in refusals]
+        elif refusals:
+            lines = refusals
         return reason("\n".join(lines)) or "the connection was closed"
 
     def client(self, config: str) -> list[str]:

@@ -41,8 +41,10 @@ def context(*more: str) -> ssl.SSLContext:
 def bundle(*more: str) -> str:
     """The same authorities as PEM, for a program that takes one file."""
     sources = _sources(more)
-    in_folders = (str(file) for source in sources for file in Path(source).glob("????????.[0-9]") if file.exists())
-    return "".join(map(ssl.DER_cert_to_PEM_cert, _load((*sources, *in_folders)).get_ca_certs(binary_form=True)))
+    hashed_names = [file for source in sources for file in Path(source).glob("????????.[0-9]")]
+    in_folders = [str(file) for file in hashed_names if file.exists()]
+    authorities = _load((*sources, *in_folders)).get_ca_certs(binary_form=True)
+    return "".join(map(ssl.DER_cert_to_PEM_cert, authorities))
 
 
 def trust(session: requests.Session, *more: str) -> None:

@@ -45,12 +45,14 @@ class Verdict:
     @classmethod
     def combine(cls, verdicts: Iterable[Verdict]) -> Verdict:
         """The verdict of a claim that needs all of `verdicts`. It is not proved if there are none."""
-        parts = list(verdicts)
-        return cls(
-            tuple(text for part in parts for text in part.compared),
-            tuple(text for part in parts for text in part.failures),
-            tuple(text for part in parts for text in (part.unknowns if part.failures else part.reasons)),
-        )
+        compared: list[str] = []
+        failures: list[str] = []
+        unknowns: list[str] = []
+        for part in verdicts:
+            compared += part.compared
+            failures += part.failures
+            unknowns += part.unknowns if part.failures else part.reasons
+        return cls(tuple(compared), tuple(failures), tuple(unknowns))
 
     @property
     def outcome(self) -> Outcome:
