@@ -114,7 +114,10 @@ def _trust_store(certificates: Sequence[bytes]) -> bytes:
     def text(value: str) -> bytes:
         return struct.pack(">H", len(value)) + value.encode()
 
-    magic, version, trusted_entry, no_date = 0xFEEDFEED, 2, struct.pack(">I", 2), bytes(8)
+    magic = 0xFEEDFEED
+    version = 2
+    trusted_entry = struct.pack(">I", 2)
+    no_date = bytes(8)
     body = struct.pack(">III", magic, version, len(certificates))
     for number, der in enumerate(certificates):
         body += trusted_entry + text(str(number)) + no_date + text("X.509") + struct.pack(">I", len(der)) + der
