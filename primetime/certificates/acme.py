@@ -229,12 +229,11 @@ def _unreachable(directory: str, error: requests.RequestException) -> PrimetimeE
 
 
 def _why(failed: Sequence[messages.AuthorizationResource]) -> str:
-    reasons = [
-        f"{each.body.identifier.value}: {challenge.error.detail or challenge.error}"
-        for each in failed
-        for challenge in each.body.challenges
-        if challenge.error
-    ]
+    reasons = []
+    for authorization in failed:
+        name = authorization.body.identifier.value
+        errors = [challenge.error for challenge in authorization.body.challenges if challenge.error]
+        reasons += [f"{name}: {error.detail or error}" for error in errors]
     return "; ".join(reasons) or "no reason given"
 
 

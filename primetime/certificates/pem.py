@@ -183,9 +183,12 @@ def has_signed(signer: x509.Certificate, signed: x509.Certificate) -> bool:
 def path_from(leaf: x509.Certificate, certificates: Sequence[x509.Certificate]) -> list[x509.Certificate]:
     """`leaf`, its issuer, and so on, as far as they are among the certificates."""
     path = [leaf]
-    while issuer := next((each for each in certificates if each not in path and has_signed(each, path[-1])), None):
+    while True:
+        issuers = (other for other in certificates if other not in path and has_signed(other, path[-1]))
+        issuer = next(issuers, None)
+        if issuer is None:
+            return path
         path.append(issuer)
-    return path
 
 
 def names_of(certificate: x509.Certificate) -> list[str]:
