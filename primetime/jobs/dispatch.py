@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, get_type_hints
@@ -57,12 +57,13 @@ def _run_anywhere(job: Job) -> Any:
 
 def _run_on_hosts(job: Job) -> Any:
     """Raises UnfitHost with the reason of each host."""
-    inventory, reporter, reasons = job.inventory, job.given.get("reporter", SILENT), dict[str, str]()
+    inventory = job.inventory
+    reporter = job.given.get("reporter", SILENT)
+    progress = job.given.get("progress", reporter.progress)
+    reasons: dict[str, str] = {}
     with ExitStack() as stages:
-        follower = Follower(
-            inventory, _request_for(job), reporter, job.given.get("progress", reporter.progress), stages
-        )
-        while node := next((name for name in _answering_hosts(inventory) if name not in reasons), None):
+        follower = Follower(inventory, _request_for(job), reporter, progress, stages)
+        while node := _next_host(inventory, tried=reasons):
             try:
                 outcome = _follow_to_end(follower, inventory, node)
             except OtherVersion as error:
@@ -140,8 +141,13 @@ def _request_for(job: Job) -> Request:
     )
 
 
+def _next_host(inventory: Inventory, tried: Container[str]) -> str | None:
+    untried = (name for name in _answering_hosts(inventory) if name not in tried)
+    return next(untried, None)
+
+
 def _join_reasons(reasons: Mapping[str, str]) -> str:
-    return "; ".join(
-        f"{', '.join(node for node in reasons if reasons[node] == reason)}: {reason}"
-        for reason in dict.fromkeys(reasons.values())
-    )
+    nodes_by_reason: dict[str, list[str]] = {}
+    for node, reason in reasons.items():
+        nodes_by_reason.setdefault(reason, []).append(node)
+    return "; ".join(f"{', '.join(nodes)}: {reason}" for reason, nodes in nodes_by_reason.items())

@@ -102,18 +102,21 @@ class Follower:
         return None
 
     def _run_call(self, call: Call) -> bytes | Failure:
-        if not (function := job_calls.CONTROLLER_FUNCTIONS.get(call.function)):
+        function = job_calls.CONTROLLER_FUNCTIONS.get(call.function)
+        if not function:
             raise PrimetimeError(f"the job has asked for {call.function!r}, which no job may call", "check its host")
-        types, own = get_type_hints(function), {"inventory": self._inventory, "progress": self._progress}
-        given = {
-            name: own[name] if name in own else messages.decode(call.arguments[name], types[name])
-            for name in inspect.signature(function).parameters
-            if name in own or name in call.arguments
-        }
+        types = get_type_hints(function)
+        from_controller = {"inventory": self._inventory, "progress": self._progress}
+        values = {}
+        for name in inspect.signature(function).parameters:
+            if name in from_controller:
+                values[name] = from_controller[name]
+            elif name in call.arguments:
+                values[name] = messages.decode(call.arguments[name], types[name])
         try:
-            result = function(**given)
-            return arguments.pack(
-                iter(list(result)) if isinstance(result, Iterator) else result, self._inventory.topology
-            )
+            result = function(**values)
+            if isinstance(result, Iterator):
+                result = iter(list(result))
+            return arguments.pack(result, self._inventory.topology)
         except PrimetimeError as error:
             return Failure.from_error(error)

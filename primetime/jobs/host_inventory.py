@@ -45,12 +45,12 @@ class HostInventory(Inventory):
     @classmethod
     def from_inventory(cls, inventory: Inventory) -> HostInventory:
         topology = inventory.topology
-        ports = {
-            (node.name, group, name): inventory.endpoints_on([node], group, name)[0][1]
-            for group, name in _ENDPOINTS.items()
-            for node in topology.in_group(group)
-            if node.name in inventory.located
-        }
+        ports = {}
+        for group, name in _ENDPOINTS.items():
+            for node in topology.in_group(group):
+                if node.name in inventory.located:
+                    _, port = inventory.endpoints_on([node], group, name)[0]
+                    ports[node.name, group, name] = port
         topology = replace(topology, file_settings=FileSettings(), text="", project=None, app=None, servers=None)
         object.__setattr__(topology, "settings", _NoSettings())  # the constructor would read them
         located = {name: HostAccess(access.address, "", "", "") for name, access in inventory.located.items()}
