@@ -25,8 +25,10 @@ def require_known_units(
     inventory: Inventory, hosts: Sequence[str], wanted: Sequence[str], files: Collection[str] = ()
 ) -> None:
     """UsageError for a unit or pattern that none of the hosts has. If a host cannot be asked, it may have it."""
-    if local := [node for node in map(inventory.processes, hosts) if node]:
-        require_among({f"{OURS}{service.name}.service" for node in local for service in node.services()}, wanted)
+    process_nodes = [node for node in map(inventory.processes, hosts) if node]
+    if process_nodes:
+        services = [service for node in process_nodes for service in node.services()]
+        require_among({f"{OURS}{service.name}.service" for service in services}, wanted)
         return
     if inventory.down.keys() & set(hosts):
         return
@@ -34,9 +36,9 @@ def require_known_units(
         listed = in_parallel(lambda name: inventory.host(name).run(LIST), hosts, AT_ONCE)
     except PrimetimeError:
         return
-    require_among(
-        {unit for text in listed for unit in text.split()} | {f"{OURS}{name}.service" for name in files}, wanted
-    )
+    units = {unit for text in listed for unit in text.split()}
+    log_files = {f"{OURS}{name}.service" for name in files}
+    require_among(units | log_files, wanted)
 
 
 def require_among(units: Collection[str], wanted: Sequence[str]) -> None:
