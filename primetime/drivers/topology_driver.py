@@ -51,7 +51,8 @@ class TopologyDriver(NodeDriver):
 
     def _warn_of_unused(self, reason: str, **arguments: object) -> None:
         """Warn of each argument of create_node that has a value. Released programs pass them, so it is no error."""
-        if names := ", ".join(name for name, value in arguments.items() if value):
+        names = ", ".join(name for name, value in arguments.items() if value)
+        if names:
             logging.getLogger("primetime").warning("create_node of %s does not apply %s: %s", self.type, names, reason)
 
     def _require_own(self, node: Node) -> None:

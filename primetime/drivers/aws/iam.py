@@ -46,14 +46,14 @@ def trust(region: str) -> dict[str, Any]:
 
 def principals(trust_policy: Mapping[str, Any]) -> tuple[str, ...]:
     """The services and identities that a trust policy allows to assume its role."""
-    return tuple(
-        name
-        for statement in as_list(trust_policy.get("Statement", []))
-        if statement["Effect"] == "Allow" and "sts:AssumeRole" in as_list(statement.get("Action", []))
-        if isinstance(statement.get("Principal"), dict)
-        for names in statement["Principal"].values()
-        for name in as_list(statement.get("Condition", {}).get("ArnEquals", {}).get("aws:PrincipalArn", names))
-    )
+    allowed: list[str] = []
+    for statement in as_list(trust_policy.get("Statement", [])):
+        allows_role = statement["Effect"] == "Allow" and "sts:AssumeRole" in as_list(statement.get("Action", []))
+        if allows_role and isinstance(statement.get("Principal"), dict):
+            arn_conditions = statement.get("Condition", {}).get("ArnEquals", {})
+            for names in statement["Principal"].values():
+                allowed += as_list(arn_conditions.get("aws:PrincipalArn", names))
+    return tuple(allowed)
 
 
 def as_list(element: Any) -> list[Any]:

@@ -45,5 +45,6 @@ class PriceListDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 def _on_demand(product: Mapping[str, Any]) -> float | None:
     """Price of the first tier that is not free."""
     terms = (product.get("terms") or {}).get("OnDemand") or {}
-    tiers = [each for term in terms.values() for each in term["priceDimensions"].values()]
-    return next((price for each in tiers if (price := float(each["pricePerUnit"].get("USD", 0)))), None)
+    tiers = [tier for term in terms.values() for tier in term["priceDimensions"].values()]
+    prices = (float(tier["pricePerUnit"].get("USD", 0)) for tier in tiers)
+    return next(filter(None, prices), None)

@@ -119,13 +119,15 @@ class Route53Driver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def records(self, zone: Zone, name: str) -> list[Record]:
         """The records of exactly this name, of all types."""
-        name, found = host_name(name), list[Record]()
+        name = host_name(name)
+        records: list[Record] = []
         start = {"name": f"{name}."}
         while host_name(start.get("name", "")) == name:  # a list begins at the name, and goes on to the zone's end
             page = self._call("ListResourceRecordSets", f"hostedzone/{zone.id}/rrset", {**start, "maxitems": "20"})
-            found += [_record(each) for each in page.iterfind("ResourceRecordSets/ResourceRecordSet")]
-            start = {word: value for key, word in _NEXT_RECORD.items() if (value := page.findtext(key))}
-        return [each for each in found if each.name == name]
+            records += [_record(element) for element in page.iterfind("ResourceRecordSets/ResourceRecordSet")]
+            next_record = {parameter: page.findtext(tag) for tag, parameter in _NEXT_RECORD.items()}
+            start = {parameter: value for parameter, value in next_record.items() if value}
+        return [record for record in records if record.name == name]
 
     def change(self, zone: Zone, upsert: Sequence[Record] = (), delete: Sequence[Record] = ()) -> None:
         """Delete records and create or replace others, all or nothing. A deleted record must have all its values."""
@@ -140,8 +142,9 @@ class Route53Driver(AwsDriver, BaseDriver):  # type: ignore[misc]
                 raise
 
     def _is_done(self, zone: Zone, upsert: Sequence[Record], delete: Sequence[Record]) -> bool:
-        found = {record for name in {each.name for each in (*upsert, *delete)} for record in self.records(zone, name)}
-        return found.issuperset(upsert) and found.isdisjoint(delete)
+        names = {record.name for record in (*upsert, *delete)}
+        existing = {record for name in names for record in self.records(zone, name)}
+        return existing.issuperset(upsert) and existing.isdisjoint(delete)
 
     def _public_zones(self) -> Iterator[Zone]:
         start: dict[str, str] = {}

@@ -135,7 +135,9 @@ def apt_options(dump: str, environment: Mapping[str, str]) -> list[str]:
         for scheme in ("http", "https")
         if environment.get(f"{scheme}_proxy")
     }
-    options.update((found[1], found[2]) for line in dump.splitlines() if (found := _APT_KEYS.fullmatch(line)))
+    for line in dump.splitlines():
+        if option := _APT_KEYS.fullmatch(line):
+            options[option[1]] = option[2]
     return [f'{key} "{value}";' for key, value in options.items() if not _is_local(value)]
 
 

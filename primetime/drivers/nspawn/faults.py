@@ -92,7 +92,12 @@ def fault(kind: str, node: str, to: str | None = None, **amounts: float) -> Faul
 def put(network: Network, wanted: Fault) -> None:
     """Set a fault, replacing an earlier one of the same kind and place. An amount of 0 removes it."""
     has_effect = wanted.kind == "down" or wanted.percent or wanted.ms or wanted.jitter_ms
-    change(network, lambda faults: [f for f in faults if f.place != wanted.place] + ([wanted] if has_effect else []))
+
+    def with_wanted(faults: list[Fault]) -> list[Fault]:
+        others = [fault for fault in faults if fault.place != wanted.place]
+        return [*others, wanted] if has_effect else others
+
+    change(network, with_wanted)
 
 
 def remove(network: Network, which: Callable[[Fault], bool]) -> None:

@@ -84,13 +84,15 @@ def fix(chains: list[dict[str, Any]], hooks: set[str]) -> str:
 
     Chains of iptables and firewalld are left out: they have their exceptions, and their programs overwrite them.
     """
-    inserts = [
-        f"nft insert rule {chain['family']} {chain['table']} {chain['name']} {way} '\"pt-*\"' accept"
-        for chain in chains
-        if chain["type"] == "filter" and chain["hook"] in hooks and chain["family"] in ("ip", "inet")
-        if chain["table"] != "firewalld" and not (_iptables() and chain["name"] == chain["hook"].upper())
-        for way in _HOOKS[chain["hook"]]
-    ]
+    inserts = []
+    for chain in chains:
+        is_filter = chain["type"] == "filter" and chain["hook"] in hooks and chain["family"] in ("ip", "inet")
+        if not is_filter or chain["table"] == "firewalld":
+            continue
+        if _iptables() and chain["name"] == chain["hook"].upper():
+            continue
+        insert = f"nft insert rule {chain['family']} {chain['table']} {chain['name']}"
+        inserts += [f"{insert} {interface} '\"pt-*\"' accept" for interface in _HOOKS[chain["hook"]]]
     return " && ".join(inserts) or "allow the interfaces pt-* in this machine's firewall (see nft list ruleset)"
 
 

@@ -31,7 +31,8 @@ def networks() -> list[str]:
     names.update(path.name.removeprefix(".gone-") for path in STATE.glob(".gone-*"))
     names.update(path.name for path in RUN.glob("*") if path.is_dir())
     names.update(path.name.rpartition(".")[0] for path in RUN.glob("*.command") if not file_lock.is_locked(path))
-    names.update(path.name for folder in cgroup.folders("primetime") for path in folder.iterdir() if path.is_dir())
+    for folder in cgroup.folders("primetime"):
+        names.update(path.name for path in folder.iterdir() if path.is_dir())
     aliases = (_ALIAS.fullmatch(link.get("ifalias", "")) for link in network.all_links())
     names.update(alias[1] for alias in aliases if alias)
     names.update(name for _, name in network.all_tables())
@@ -99,7 +100,8 @@ def _mounts(one: Network | None) -> Iterator[str]:
             if namespace in namespaces:
                 continue
             namespaces.add(namespace)
-            mounted = {found[0] for line in (process / "mountinfo").open() if (found := ours.search(line))}
+            matches = map(ours.search, (process / "mountinfo").open())
+            mounted = {match[0] for match in matches if match}
             yield from (f"{path} is mounted in the namespace of process {process.name}" for path in sorted(mounted))
 
 
@@ -132,9 +134,14 @@ def _sysctls(one: Network | None) -> Iterator[str]:
 
 
 def _files(one: Network | None) -> Iterator[str]:
-    found = [one.folder, one.going, one.run] if one else [*STATE.glob("*"), *RUN.glob("*/")]
-    locks = [one.command_lock, one.lock] if one else [path for path in RUN.glob("*") if path.is_file()]
-    for path in (*found, *(path for path in locks if not file_lock.is_locked(path))):
+    if one:
+        paths = [one.folder, one.going, one.run]
+        locks = [one.command_lock, one.lock]
+    else:
+        paths = [*STATE.glob("*"), *RUN.glob("*/")]
+        locks = [path for path in RUN.glob("*") if path.is_file()]
+    free_locks = [lock for lock in locks if not file_lock.is_locked(lock)]
+    for path in (*paths, *free_locks):
         if path.exists():
             yield f"{path} exists"
     for folder in () if one else (STATE, RUN):

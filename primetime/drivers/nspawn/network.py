@@ -100,10 +100,12 @@ def choose_subnet(network: Network, wanted: IPv4Network | None = None, *, by_hyp
         in_use = [net for net in in_use if not net.subnet_of(wanted)]
     taken = [*in_use, *_of_others(network)]
     cidr = made or wanted or choose(network.name, taken)
-    if clash := [str(net) for net in taken if net.overlaps(cidr)]:
+    overlapping = [str(net) for net in taken if net.overlaps(cidr)]
+    if overlapping:
         way_out = "destroy the network and create it again" if made else "declare another network"
         raise PrimetimeError(
-            f"{network.name}: its addresses {cidr} overlap with {', '.join(clash)}", hint=f"free them, or {way_out}"
+            f"{network.name}: its addresses {cidr} overlap with {', '.join(overlapping)}",
+            hint=f"free them, or {way_out}",
         )
     return cidr
 
@@ -127,12 +129,9 @@ def _diverting_route(network: Network, cidr: IPv4Network) -> str:
 
 def parse_diverting(routes: list[dict[str, Any]], cidr: IPv4Network, bridge: str) -> list[dict[str, Any]]:
     """Routes of `ip -j route` that the kernel prefers to the bridge for a part of its network."""
-    return [
-        route
-        for route in routes
-        if route["dst"] != "default" and "dev" in route and route["dev"] != bridge
-        if (target := IPv4Network(route["dst"], strict=False)).subnet_of(cidr) or target == cidr
-    ]
+    with_device = [route for route in routes if route["dst"] != "default" and "dev" in route]
+    elsewhere = [route for route in with_device if route["dev"] != bridge]
+    return [route for route in elsewhere if IPv4Network(route["dst"], strict=False).subnet_of(cidr)]
 
 
 def choose(name: str, taken: Collection[IPv4Network]) -> IPv4Network:
@@ -152,14 +151,14 @@ def choose(name: str, taken: Collection[IPv4Network]) -> IPv4Network:
 
 def parse_in_use(addresses: list[dict[str, Any]], routes: list[dict[str, Any]], without: str) -> list[IPv4Network]:
     """Networks that this machine has or can reach, from `ip -j addr` and `ip -j route`, except those of one bridge."""
-    found = [
-        ip_network(f"{address['local']}/{address['prefixlen']}", strict=False)
-        for link in addresses
-        for address in link.get("addr_info", ())
-        if address["family"] == "inet" and link["ifname"] != without
-    ]
-    found += [ip_network(r["dst"], strict=False) for r in routes if r["dst"] != "default" and r.get("dev") != without]
-    return [net for net in found if isinstance(net, IPv4Network) and net.prefixlen > 0]
+    targets = []
+    for link in addresses:
+        for address in link.get("addr_info", ()):
+            if address["family"] == "inet" and link["ifname"] != without:
+                targets.append(f"{address['local']}/{address['prefixlen']}")
+    targets += [route["dst"] for route in routes if route["dst"] != "default" and route.get("dev") != without]
+    networks = [ip_network(target, strict=False) for target in targets]
+    return [net for net in networks if isinstance(net, IPv4Network) and net.prefixlen > 0]
 
 
 def host_network(network: Network, address: str) -> str:

@@ -41,8 +41,9 @@ class NodeSnapshot:
 def existing(network: Network, node: str | None = None) -> list[NodeSnapshot]:
     """The snapshots of a node, or of all nodes, oldest first."""
     paths = (network.snapshots / (node or "")).glob("*.json" if node else "*/*.json")
-    records = [record for path in paths if (record := files.read_json(path))]
-    return sorted((NodeSnapshot(**record) for record in records), key=lambda snapshot: snapshot.made_s)
+    records = map(files.read_json, paths)
+    snapshots = [NodeSnapshot(**record) for record in records if record]
+    return sorted(snapshots, key=lambda snapshot: snapshot.made_s)
 
 
 def get(network: Network, node: str, name: str) -> NodeSnapshot:

@@ -18,7 +18,8 @@ def list_packages(with_removed: bool = False) -> dict[str, str]:
     columns = "${db:Status-Status} ${Package} ${Provides}\n"
     lines = commands.run("dpkg-query", "--show", f"--showformat={columns}").splitlines()
     absent = ("not-installed",) if with_removed else ("not-installed", "config-files")
-    return {name: rest for status, name, rest in (line.split(" ", 2) for line in lines) if status not in absent}
+    rows = [line.split(" ", 2) for line in lines]
+    return {name: provides for status, name, provides in rows if status not in absent}
 
 
 def time_services(packages: dict[str, str]) -> list[str]:
@@ -63,8 +64,9 @@ def purge(added: set[str], spared: set[str], state: Path) -> None:
     The scripts of a purged package delete its data folders, also those that the company had filled before.
     """
     removed = added.intersection(list_packages(with_removed=True)).difference(list_packages())
-    if ours := [name for name in removed - spared if not _has_older_files(name, removed, state)]:
-        commands.run("dpkg", "--purge", *ours)
+    purgeable = [name for name in removed - spared if not _has_older_files(name, removed, state)]
+    if purgeable:
+        commands.run("dpkg", "--purge", *purgeable)
 
 
 def _has_older_files(package: str, leaving: set[str], state: Path) -> bool:
@@ -74,7 +76,8 @@ def _has_older_files(package: str, leaving: set[str], state: Path) -> bool:
     paths = sorted(filter(os.path.lexists, re.findall(r"/(?:etc|var/(?:lib|log|spool))(?:/[\w.+@-]+)+", text)))
     claimed, *births = map(float, commands.run("stat", "--format=%.9W", state, *paths).split())
     older = [path for path, birth in zip(paths, births, strict=True) if birth <= claimed or not claimed]
-    older += [path for mount in deletion.mount_points() for path in paths if mount.is_relative_to(path)]
+    for mount in deletion.mount_points():
+        older += [path for path in paths if mount.is_relative_to(path)]
     # Folders such as /etc/init.d also belong to packages that stay.
     return any(_packages_with(path) <= leaving for path in older)
 

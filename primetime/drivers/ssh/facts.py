@@ -54,13 +54,17 @@ def gather(peers: list[str], ssh_port: int, folders: list[str], kernel_command: 
         "upgrades": _output("apt-config", "dump", "--format=%v", "APT::Periodic::Unattended-Upgrade"),
         "hosts": _output("cat", "/etc/hosts"),
         "users": [user.pw_name for user in pwd.getpwall() if user.pw_uid >= 100],  # lower ones are on every server
-        "filled": [name for name in folders if any(path.name != "lost+found" for path in Path(name).glob("*"))],
+        "filled": [name for name in folders if _has_content(name)],
         "lacks": _lacks(folders),
         "java": os.path.realpath("/usr/bin/java") if Path("/usr/bin/java").exists() else "",
         "unreached": [peer for peer in peers if not reached[peer]],
         "began_s": began_s,
         "ended_s": time.time(),
     }
+
+
+def _has_content(folder: str) -> bool:
+    return any(path.name != "lost+found" for path in Path(folder).glob("*"))
 
 
 def read_disks(folders: list[str]) -> dict[str, Any]:
@@ -79,7 +83,10 @@ def read_disks(folders: list[str]) -> dict[str, Any]:
     ]
     absent = _mount_points("--fstab") - _mount_points("--kernel")
     real = {str(path): os.path.realpath(path) for name in folders for path in (Path(name), *Path(name).parents)}
-    unmounted = [point for point in absent if any(Path(path).is_relative_to(point) for path in real.values())]
+    unmounted = []
+    for point in absent:
+        if any(Path(path).is_relative_to(point) for path in real.values()):
+            unmounted.append(point)
     links = {name: path for name, path in real.items() if Path(name).is_symlink()}
     return {"disks": disks, "unmounted": sorted(unmounted), "links": links}
 

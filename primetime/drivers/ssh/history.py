@@ -26,17 +26,22 @@ _APPEND = program_beside(__file__, "append_history.sh", HISTORY=FILE, JOB_FOLDER
 def append(site: Site, entries: Sequence[Entry], within_s: float) -> None:
     """Add entries on all claimed servers that answer in time. PrimetimeError if none does, and one may be claimed."""
     is_claimed = shlex.join(["grep", "-qsF", f'"topology": "{site.topology}"', f"{STATE}/claim"])
-    script, deadline = f"{is_claimed} || exit {_NOT_CLAIMED}\n{_APPEND}", time.monotonic() + within_s
+    script = f"{is_claimed} || exit {_NOT_CLAIMED}\n{_APPEND}"
+    deadline = time.monotonic() + within_s
     configs = {server.name: config_for(site.topology, site.login, server) for server in site.servers}
 
     def append_on(name: str) -> int | None:
         if urgency.was_silent(configs[name], name):
             return None
-        left_s = min(ssh.start_login(configs[name], name).began_s + within_s, deadline) - time.monotonic()
-        words, nothing = ssh.command(configs[name], name, _in_sh(script), within_s=left_s), subprocess.DEVNULL
-        lines, left_s = history.encode(entries).encode(), deadline - time.monotonic()
+        login = ssh.start_login(configs[name], name)
+        login_deadline = min(login.began_s + within_s, deadline)
+        command = ssh.command(configs[name], name, _in_sh(script), within_s=login_deadline - time.monotonic())
+        lines = history.encode(entries).encode()
+        remaining_s = deadline - time.monotonic()
         with suppress(subprocess.TimeoutExpired):
-            return subprocess.run(words, input=lines, stdout=nothing, stderr=nothing, timeout=left_s).returncode
+            return subprocess.run(
+                command, input=lines, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=remaining_s
+            ).returncode
         return None
 
     codes = set(parallel.in_parallel(append_on, configs, len(configs)))
@@ -46,9 +51,10 @@ def append(site: Site, entries: Sequence[Entry], within_s: float) -> None:
 
 def read(site: Site) -> list[Entry]:
     """The entries on all servers that answer. PrimetimeError if none does, and one may be claimed."""
-    found = site.survey()
-    keepers = [each for each in found if each.keeps_state]
-    if not keepers and (silent := [each for each in found if each.state == UNREACHABLE]):
+    servers = site.survey()
+    keepers = [server for server in servers if server.keeps_state]
+    silent = [server for server in servers if server.state == UNREACHABLE]
+    if silent and not keepers:
         raise PrimetimeError(
             f"{site.topology} keeps its history on its servers, but no claimed server answers",
             hint=f"{silent[0].server} {silent[0].problem}",

@@ -77,10 +77,14 @@ def _resolved(login: Login, target: str) -> tuple[tuple[str, str], ...]:
     for name in ("key", "known_hosts", "config"):
         if (path := getattr(login, name)) and not Path(path).is_file():
             raise UsageError(f"ssh: {name} is {path}, which is not a file", hint="create it, or correct the topology")
-    given = {"-F": login.config, "-l": login.user, "-p": str(login.port or ""), "-i": login.key}
-    words = [word for option, value in given.items() if value for word in (option, value)]
-    words += ["-oIdentitiesOnly=yes"] if login.key else []
-    done = subprocess.run(["ssh", "-G", *words, target], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    values = {"-F": login.config, "-l": login.user, "-p": str(login.port or ""), "-i": login.key}
+    options = []
+    for option, value in values.items():
+        if value:
+            options += [option, value]
+    if login.key:
+        options.append("-oIdentitiesOnly=yes")
+    done = subprocess.run(["ssh", "-G", *options, target], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
         raise UsageError(f"ssh cannot read its configuration: {' '.join(done.stderr.split())}", hint="correct it")
     return tuple((key, value) for key, _, value in (line.partition(" ") for line in done.stdout.splitlines()))

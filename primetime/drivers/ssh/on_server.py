@@ -135,7 +135,8 @@ def keep(wanted: dict[str, list[str]]) -> None:
     for key in wanted["sysctls"]:
         with suppress(OSError):
             before["sysctls"].setdefault(key, _sysctl(key).read_text())
-    users, groups = {each.pw_name for each in pwd.getpwall()}, {each.gr_name for each in grp.getgrall()}
+    users = {user.pw_name for user in pwd.getpwall()}
+    groups = {group.gr_name for group in grp.getgrall()}
     before["users"] = sorted({*before["users"], *set(wanted["users"]) - users})
     before["groups"] = sorted({*before["groups"], *{*wanted["groups"], *wanted["users"]} - groups})
     before["added"] = sorted({*before["added"], *set(wanted["packages"]) - set(apt.list_packages())})
@@ -172,8 +173,8 @@ def kind_of_data(path: str, old: OriginalPath, is_declared: bool) -> str:
 
 def release(topology: str, node: str, purge: bool, built_in: Collection[str] = (), dry: bool = False) -> Release:
     """Restore the server. Without `purge`, its claim stays with its data. `built_in` are primetime's own roles."""
-    found = _own_claim(topology, node)
-    if not found:
+    own_claim = _own_claim(topology, node)
+    if not own_claim:
         return {"deleted": [], "kept": {}, "data": []}
     before: Before = _read("before")
     own = _own_paths(built_in)
@@ -187,11 +188,13 @@ def release(topology: str, node: str, purge: bool, built_in: Collection[str] = (
         if purge:
             _end_claim(before)
         else:
-            _write(
-                "own", own | {"written": {path: kind for path, kind in own["written"].items() if os.path.lexists(path)}}
-            )
-            _write("claim", found | {"is_released": True})
-    staying = (path for path in data if (path in outcome["kept"] if purge else os.path.lexists(path)))
+            remaining = {path: kind for path, kind in own["written"].items() if os.path.lexists(path)}
+            _write("own", own | {"written": remaining})
+            _write("claim", own_claim | {"is_released": True})
+    if purge:
+        staying = [path for path in data if path in outcome["kept"]]
+    else:
+        staying = [path for path in data if os.path.lexists(path)]
     return {**outcome, "data": deletion.outermost(staying)}
 
 
@@ -246,7 +249,8 @@ def _remove_packages(before: Before, purge: bool) -> None:
         return
     commands.run("dpkg", "--configure", "-a")
     installed = apt.list_packages()
-    if added := [name for name in before["added"] if name in installed]:
+    added = [name for name in before["added"] if name in installed]
+    if added:
         new = apt.brought_by(added, set(installed).difference(before["packages"]))
         before["added"] = sorted({*before["added"], *new.intersection(commands.run("apt-mark", "showauto").split())})
         _write("before", before)

@@ -49,12 +49,11 @@ def endpoints(groups: Iterable[str], data: Any) -> list[Endpoint]:
 
 def in_the_way(listeners: Iterable[Listener], wanted: Iterable[Endpoint], address: str) -> list[Listener]:
     """The sockets of others that keep a role on this address from listening."""
-    needed = {
-        (endpoint.transport, bound, endpoint.port)
-        for endpoint in wanted
-        for bound in (*_EVERY_ADDRESS, "127.0.0.1" if endpoint.loopback else address)
-        if endpoint.protocol != "ssh"
-    }
+    needed = set()
+    for endpoint in wanted:
+        if endpoint.protocol != "ssh":
+            own_address = "127.0.0.1" if endpoint.loopback else address
+            needed |= {(endpoint.transport, bound, endpoint.port) for bound in (*_EVERY_ADDRESS, own_address)}
     return [socket for socket in listeners if tuple(socket[:3]) in needed and not socket[3].startswith("primetime-")]
 
 

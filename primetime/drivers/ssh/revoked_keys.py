@@ -42,10 +42,10 @@ def fingerprints(operators: Mapping[str, Sequence[str]]) -> dict[str, str]:
 
 def without(operators: Mapping[str, Sequence[str]], unwanted: Container[str]) -> dict[str, tuple[str, ...]]:
     """The operators without the keys of these fingerprints. A person may be left with none."""
-    return {
-        name: tuple(key for key in keys if fingerprint(key.split()[1]) not in unwanted)
-        for name, keys in operators.items()
-    }
+    remaining = {}
+    for name, keys in operators.items():
+        remaining[name] = tuple(key for key in keys if fingerprint(key.split()[1]) not in unwanted)
+    return remaining
 
 
 def listed(texts: Iterable[str]) -> dict[str, str]:
@@ -78,12 +78,14 @@ def accounts(run: Run) -> list[str]:
 
 def still_authorized(run: Run, users: Iterable[str], names: Mapping[str, str], *, in_block: bool = False) -> list[str]:
     """A sentence for each revoked key that these accounts have outside of primetime's block, or also `in_block`."""
-    return [
-        f"{names[key]} can still log in as {user}, by a line in {path}"
-        for user in (users if names else ())
-        for path, text in _key_files(run, user, in_block).items()
-        for key in sorted(names.keys() & map(fingerprint, keys_in(text)))
-    ]
+    if not names:
+        return []
+    sentences = []
+    for user in users:
+        for path, text in _key_files(run, user, in_block).items():
+            revoked = names.keys() & map(fingerprint, keys_in(text))
+            sentences += [f"{names[key]} can still log in as {user}, by a line in {path}" for key in sorted(revoked)]
+    return sentences
 
 
 def find_logins(run: Run, names: Mapping[str, str], *, in_block: bool) -> list[str]:

@@ -15,8 +15,9 @@ READERS = {
 def stop(units: list[str]) -> None:
     """Timers stop first, since they would start their services again."""
     for is_service in (False, True):
-        if names := [unit.replace("@.", "@*.") for unit in units if unit.endswith(".service") == is_service]:
-            commands.run("systemctl", "stop", *names)
+        patterns = [unit.replace("@.", "@*.") for unit in units if unit.endswith(".service") == is_service]
+        if patterns:
+            commands.run("systemctl", "stop", *patterns)
 
 
 def restart_readers(paths: list[str]) -> None:

@@ -35,11 +35,17 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 PYTHON = "python3 -IS -"
-CONNECT_S, SURVEY_S = 10, 30.0
+CONNECT_S = 10
+SURVEY_S = 30.0
 PROGRAM_S = 1800.0  # includes waiting for another apt
-LOCK, SECRETS_FOLDER = "/run/primetime-server.lock", f"{on_server.STATE}/secrets"
+LOCK = "/run/primetime-server.lock"
+SECRETS_FOLDER = f"{on_server.STATE}/secrets"
 SERVERS = "servers"  # the record of all claimed servers
-FREE, OURS, RELEASED, FOREIGN, UNREACHABLE = "free", "ours", "released", "foreign", "unreachable"
+FREE = "free"
+OURS = "ours"
+RELEASED = "released"
+FOREIGN = "foreign"
+UNREACHABLE = "unreachable"
 DAMAGED = f"has a damaged file in {on_server.STATE}"
 
 _SURVEY = program_beside(
@@ -192,10 +198,10 @@ class Site:
         """The declared servers, then those that were claimed under a name that is no longer declared."""
         declared = self.survey()
         names = {server.name for server in self.servers}
-        others = [server for server in recorded_servers(declared) if server.name not in names]
-        return declared + (
-            [each for each in self.survey(others) if each.state in (OURS, UNREACHABLE)] if others else []
-        )
+        undeclared = [server for server in recorded_servers(declared) if server.name not in names]
+        if not undeclared:
+            return declared
+        return declared + [server for server in self.survey(undeclared) if server.state in (OURS, UNREACHABLE)]
 
     def read(self, name: str) -> str:
         """The newest text of a record; empty if there is none. PrimetimeError if no server answers."""
@@ -219,12 +225,14 @@ class Site:
         """Replace the list of claimed servers."""
         self.write(SERVERS, json.dumps([asdict(server) for server in sorted(servers, key=lambda each: each.name)]))
 
-    def _keepers(self, found: Sequence[ReachedServer]) -> list[ReachedServer]:
-        if keepers := [each for each in found if each.state == OURS]:
+    def _keepers(self, surveyed: Sequence[ReachedServer]) -> list[ReachedServer]:
+        keepers = [server for server in surveyed if server.state == OURS]
+        if keepers:
             return keepers
+        problems = (f"{reached.server} {reached.problem}" for reached in surveyed if reached.problem)
         raise PrimetimeError(
             f"{self.topology} keeps its records on its servers, but no claimed server answers",
-            hint=next((f"{each.server} {each.problem}" for each in found if each.problem), "claim them with up"),
+            hint=next(problems, "claim them with up"),
         )
 
     def _survey(self, server: Server, config: str) -> ReachedServer:
@@ -236,7 +244,7 @@ class Site:
 
     def _parse_answer(self, server: Server, config: str, output: str) -> ReachedServer:
         lines = {key: value for key, _, value in (line.partition(" ") for line in output.splitlines())}
-        found = ReachedServer(
+        reached = ReachedServer(
             server,
             config,
             FREE,
@@ -251,30 +259,30 @@ class Site:
         try:
             claim, records = (json.loads(lines.get(name, "{}")) for name in ("claim", "records"))
         except ValueError:
-            return replace(found, state=FOREIGN, problem=DAMAGED)
+            return replace(reached, state=FOREIGN, problem=DAMAGED)
         if not claim:  # `down` would delete these
             paths = [path for path in lines.get("occupied", "").split() if path != str(on_server.STATE)]
-            return replace(found, state=FOREIGN, problem=f"has {', '.join(paths)} of others") if paths else found
+            return replace(reached, state=FOREIGN, problem=f"has {', '.join(paths)} of others") if paths else reached
         if problem := on_server.conflict(claim, self.topology, server.name):
             listed = json.loads(records.get(SERVERS, (0, "[]"))[1]) if claim["format"] <= on_server.FORMAT else []
             address = next((each["address"] for each in listed if each["name"] == claim["node"]), "")
-            return replace(found, state=FOREIGN, problem=problem, claim=claim, claimed_address=address)
+            return replace(reached, state=FOREIGN, problem=problem, claim=claim, claimed_address=address)
         records = {name: tuple(entry) for name, entry in records.items()}
         secrets = dict[str, str]()
         for name, line in re.findall(rf"(?m)^{SECRETS_FOLDER}/(.+?)\0(.*\n)", output):
             secrets[name] = secrets.get(name, "") + line
-        return replace(found, state=RELEASED if claim["is_released"] else OURS, records=records, secrets=secrets)
+        return replace(reached, state=RELEASED if claim["is_released"] else OURS, records=records, secrets=secrets)
 
 
-def newest(found: Iterable[ReachedServer]) -> dict[str, tuple[int, str]]:
+def newest(surveyed: Iterable[ReachedServer]) -> dict[str, tuple[int, str]]:
     """The newest version of each record on these servers."""
-    entries = sorted((entry, name) for each in found for name, entry in each.records.items())
+    entries = sorted((entry, name) for each in surveyed for name, entry in each.records.items())
     return {name: entry for entry, name in entries}
 
 
-def share_records(found: Iterable[ReachedServer]) -> None:
+def share_records(surveyed: Iterable[ReachedServer]) -> None:
     """Give claimed servers the records that they have missed."""
-    keepers = [each for each in found if each.state == OURS]
+    keepers = [each for each in surveyed if each.state == OURS]
     _store(keepers, newest(keepers))
 
 
@@ -289,9 +297,9 @@ def _store(keepers: Iterable[ReachedServer], records: Mapping[str, tuple[int, st
             host_knowledge.forget()
 
 
-def recorded_servers(found: Iterable[ReachedServer]) -> list[Server]:
+def recorded_servers(surveyed: Iterable[ReachedServer]) -> list[Server]:
     """All servers that were claimed and not released, according to these servers."""
-    claimed = [each for each in found if each.state == OURS]
+    claimed = [each for each in surveyed if each.state == OURS]
     return [Server(**each) for each in json.loads(newest(claimed).get(SERVERS, (0, "[]"))[1])]
 
 

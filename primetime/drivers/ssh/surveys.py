@@ -97,7 +97,7 @@ def start(config: str, name: str, ask: Callable[[], S]) -> Survey[S]:
 
 def wait_for(surveys: Collection[Survey[S]], needed: Collection[str]) -> None:
     """Wait for the needed servers. The others get GRACE_S from then, once half of all have sent their records."""
-    while running := [each for each in surveys if not (each.is_late() or each.state)]:
+    while running := _still_running(surveys):
         keepers = sum(each.state is not None and each.state.keeps_state for each in surveys)
         if 2 * keepers >= len(surveys) and not any(each.name in needed for each in running):
             for each in running:
@@ -111,3 +111,7 @@ def wait_for(surveys: Collection[Survey[S]], needed: Collection[str]) -> None:
 @cache
 def _slots() -> threading.Semaphore:
     return threading.Semaphore(AT_ONCE)
+
+
+def _still_running(surveys: Collection[Survey[S]]) -> list[Survey[S]]:
+    return [survey for survey in surveys if not (survey.is_late() or survey.state)]

@@ -176,14 +176,16 @@ _EARLY = "Vagrant failed to initialize at a very early stage:"
 _PART = re.compile(r"An error occurred while executing the action on the '([^']+)'\nmachine\. Please handle .*?:\n\n")
 
 
-def error_of(words: Sequence[str], found: Iterable[Row], stderr: str) -> VagrantError:
+def error_of(words: Sequence[str], rows: Iterable[Row], stderr: str) -> VagrantError:
     """The typed error from vagrant's rows, or from its plain output if it failed before the first row."""
-    reasons = [reason for row in found if row.kind == "error-exit" for reason in _reasons(*row.data[:2])]
+    error_rows = [row for row in rows if row.kind == "error-exit"]
+    reasons = [reason for row in error_rows for reason in _reasons(*row.data[:2])]
     if not reasons:
         text = stderr.replace(_EARLY, "").strip() or "no error message"
         reasons = [Reason(_kind_of(text), text)]
     types = {_KINDS.get(reason.kind, VagrantError) for reason in reasons}
-    return (types.pop() if len(types) == 1 else VagrantError)(words, reasons)
+    error_type = types.pop() if len(types) == 1 else VagrantError
+    return error_type(words, reasons)
 
 
 def _reasons(name: str, text: str = "") -> list[Reason]:

@@ -27,7 +27,8 @@ class Row:
 
 def rows(text: str) -> list[Row]:
     """All rows in vagrant's output."""
-    return [row for line in text.splitlines() if (row := parse(line))]
+    parsed = map(parse, text.splitlines())
+    return [row for row in parsed if row]
 
 
 def parse(line: str) -> Row | None:
@@ -44,9 +45,10 @@ def _plain(field: str) -> str:
     return field.replace(_COMMA, ",").replace("\\n", "\n").replace("\\r", "\r")
 
 
-def by_target(found: Iterable[Row], kind: str) -> dict[str, str]:
+def by_target(output: Iterable[Row], kind: str) -> dict[str, str]:
     """Machine → the first field of its last row of a kind."""
-    return {row.target: row.data[0] if row.data else "" for row in found if row.kind == kind}
+    of_kind = [row for row in output if row.kind == kind]
+    return {row.target: row.data[0] if row.data else "" for row in of_kind}
 
 
 def progress(row: Row) -> Iterator[str]:

@@ -104,11 +104,13 @@ class Project:
         """
         known = self.declaration().machines
         prefix = f"{containers.PREFIX}{self.name}_" if self.provider == "lxc" else ""
-        return {name: found for name, found in self._all_ids().items() if name in known and found.startswith(prefix)}
+        declared = {name: machine_id for name, machine_id in self._all_ids().items() if name in known}
+        return {name: machine_id for name, machine_id in declared.items() if machine_id.startswith(prefix)}
 
     def _all_ids(self) -> dict[str, str]:
         files = sorted(Path(self.dotfile).glob(f"machines/*/{self.provider}/id"))
-        return {file.parent.parent.name: found for file in files if (found := file.read_text().strip())}
+        ids = {file.parent.parent.name: file.read_text().strip() for file in files}
+        return {name: machine_id for name, machine_id in ids.items() if machine_id}
 
     def folder_of(self, machine: str) -> Path:
         """Vagrant empties this folder when the machine is destroyed."""
