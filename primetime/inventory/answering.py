@@ -32,10 +32,14 @@ def answering(inventory: Inventory, group: str) -> list[NodeSpec]:
     with _lock:
         known = {node.name: _recent_answer(inventory, node) for node in nodes}
         asked = [node for node in nodes if known[node.name] is None or not any(known.values())]
-        now = _probe(inventory, asked)
-    if found := [node for node in nodes if (node.name not in now.down if node in asked else known[node.name])]:
-        return found
-    raise HostsDown(inventory.topology, now.down_among(inventory.topology.in_group(group)), f"no {label(group)} runs")
+        probed = _probe(inventory, asked)
+    answers = known | {node.name: node.name not in probed.down for node in asked}
+    reachable = [node for node in nodes if answers[node.name]]
+    if reachable:
+        return reachable
+    raise HostsDown(
+        inventory.topology, probed.down_among(inventory.topology.in_group(group)), f"no {label(group)} runs"
+    )
 
 
 def _probe(inventory: Inventory, nodes: list[NodeSpec]) -> Inventory:

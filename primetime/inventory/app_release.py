@@ -49,7 +49,10 @@ class History:
 
     def with_builds(self, *releases: Deployed | None) -> list[Deployed]:
         """Each of these releases, followed by its other builds."""
-        return [build for each in releases if each for build in (each, *self.builds.get(each.version, {}).values())]
+        builds = []
+        for release in filter(None, releases):
+            builds += [release, *self.builds.get(release.version, {}).values()]
+        return builds
 
     def then(self, release: Deployed, others: Mapping[str, Deployed] | None = None) -> History:
         """The history after another deploy. `others` are its builds for other releases of Debian."""

@@ -64,6 +64,9 @@ def require_valid(topology: Topology, key: str) -> None:
     from primetime.backup.vault import is_key  # imported late: slow
 
     local = local_key(topology)
-    if not is_key(key) and (lines := [number for number, text in local.with_line_numbers() if text == key]):
+    if is_key(key):
+        return
+    lines = [number for number, text in local.with_line_numbers() if text == key]
+    if lines:
         hint = "copy all of its 44 characters, or begin a comment with #"
         raise UsageError(f"{local.file}:{lines[0]}: this line is not a key of backups", hint)

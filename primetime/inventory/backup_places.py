@@ -36,7 +36,10 @@ def scheduled_place(topology: Topology) -> dict[str, str]:
 
 def known_locations(topology: Topology, hbase: Hbase | None = None) -> dict[str, Location]:
     """By name: the topology's bucket, its earlier ones, and those that the store has recorded."""
-    recorded = [each for address in erasures.places(hbase) for each in locations.read(hbase, address)] if hbase else []
+    recorded: list[Location] = []
+    if hbase:
+        for address in erasures.places(hbase):
+            recorded += locations.read(hbase, address)
     return locations.by_name(filter(None, (_present(topology), *earlier_locations(topology), *recorded)))
 
 

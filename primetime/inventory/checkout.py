@@ -187,9 +187,15 @@ class Checkout:
         file = self.folder / name.removeprefix(FILE)
         is_present = blob == self.values.get(name) and file.is_file()
         text = file.read_text(errors="replace") if is_present else git_checkout.read(self.folder, blob)
-        lines, section, block = Counter[str](), "", ""  # an equal line in another section or block is another change
-        for line in filter(None, map(str.rstrip, text.splitlines() if len(text) < _MAX_MERGED_BYTES else ())):
-            section, block = line if line[0] == "[" else section, block if line[0].isspace() else line
+        lines = Counter[str]()
+        if len(text) >= _MAX_MERGED_BYTES:
+            return lines
+        section = block = ""  # an equal line in another section or block is another change
+        for line in filter(None, map(str.rstrip, text.splitlines())):
+            if line[0] == "[":
+                section = line
+            if not line[0].isspace():
+                block = line
             lines[digest((section, block, line))[:6]] += 1
         return lines
 

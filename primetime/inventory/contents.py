@@ -87,7 +87,8 @@ def topology_values(data: dict[str, Any]) -> dict[str, str]:
     whole |= {"operators": bool(data.get("operators")), "backup": backup | data.get("backup", {})}
     for keys in data.get("operators", {}).values():
         whole |= {KEY + fingerprint(key): True for key in keys_in("\n".join(keys) if isinstance(keys, list) else keys)}
-    values = {name: ON if value is True else digest(value) for name, value in whole.items() if value}
+    with_value = {name: value for name, value in whole.items() if value}
+    values = {name: ON if value is True else digest(value) for name, value in with_value.items()}
     parts |= {key: value for key, value in data.items() if key not in (*whole, "shows")}
     while parts:
         name, value = parts.popitem()

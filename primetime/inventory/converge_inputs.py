@@ -29,7 +29,8 @@ def may_be_input(name: str) -> bool:
 
 def list_inputs(topology: Topology, folder: Path, tracked: Collection[str]) -> set[str]:
     """Paths from `folder`. Where the source does not show what is read, each tracked file counts that may be."""
-    likely, named = {path for path in tracked if may_be_input(FILE + path)}, set[str]()
+    likely = {path for path in tracked if may_be_input(FILE + path)}
+    named: set[str] = set()
     with suppress(UsageError, OSError):  # the converge reports an unreadable file, if it needs it
         if folder == REPO:
             named = {path for top in ALWAYS for path in Listing(folder, ()).add(top)}

@@ -62,31 +62,39 @@ def flows(
     of members that will join. `controllers`: addresses or networks of the controlling machines. Those that are also in
     `ssh_only` get no other port.
     """
-    trusted = [each for each in controllers if each not in ssh_only]
-    return [
-        Flow(
+    trusted = [controller for controller in controllers if controller not in ssh_only]
+
+    def flow_to(address: str, group: str, endpoint: Endpoint) -> Flow:
+        admitted_controllers = controllers if endpoint.protocol == "ssh" else trusted
+        return Flow(
             name=f"{group} {endpoint.name}",
             address=address,
             port=endpoint.port,
             transport=endpoint.transport,
-            sources=_sources(endpoint, members, controllers if endpoint.protocol == "ssh" else trusted),
+            sources=_sources(endpoint, members, admitted_controllers),
             users=tuple(endpoint.users),
             any_user_from=_reaching_as(endpoint, members) if endpoint.users else (),
         )
-        for address, endpoints in exposed.items()
-        for group, endpoint in endpoints
-        if not endpoint.loopback
-    ]
+
+    allowed = []
+    for address, endpoints in exposed.items():
+        allowed += [flow_to(address, group, endpoint) for group, endpoint in endpoints if not endpoint.loopback]
+    return allowed
 
 
 def _sources(endpoint: Endpoint, members: Mapping[str, Sequence[str]], controllers: Sequence[str]) -> tuple[str, ...]:
     if "public" in endpoint.open_to:
         return (ANY,)
-    found = {address for name in endpoint.open_to for address in members.get(name, ())}
-    found |= set(_reaching_as(endpoint, members))
-    found |= {name for name in endpoint.open_to if "/" in name}  # an external network
-    found |= set(controllers) if "controller" in endpoint.open_to else set()
-    return tuple(sorted(each for each in found if not any(_within(each, other) for other in found if other != each)))
+    sources = {address for name in endpoint.open_to for address in members.get(name, ())}
+    sources |= set(_reaching_as(endpoint, members))
+    sources |= {name for name in endpoint.open_to if "/" in name}  # an external network
+    if "controller" in endpoint.open_to:
+        sources |= set(controllers)
+
+    def is_covered(source: str) -> bool:
+        return any(_within(source, other) for other in sources if other != source)
+
+    return tuple(sorted(source for source in sources if not is_covered(source)))
 
 
 def _reaching_as(endpoint: Endpoint, members: Mapping[str, Sequence[str]]) -> tuple[str, ...]:
@@ -124,13 +132,13 @@ def by_base_allow(hosts: Mapping[str, Mapping[str, Any]], controller: str) -> li
         is_allowed = any(_within(address, str(IPv4Network(each, strict=False))) for each in networks)
         return source == controller or is_allowed
 
-    return [
-        Flow("base_allow", address, port, transport, (source,))
-        for address, settings in hosts.items()
-        for transport, port, network in admitted(settings)
-        for source in (*hosts, controller)
-        if _within(source, network) and sends(source, transport, port, address)
-    ]
+    allowed = []
+    for address, settings in hosts.items():
+        for transport, port, network in admitted(settings):
+            for source in (*hosts, controller):
+                if _within(source, network) and sends(source, transport, port, address):
+                    allowed.append(Flow("base_allow", address, port, transport, (source,)))
+    return allowed
 
 
 def into(every: Iterable[Flow], address: str) -> list[Flow]:
@@ -150,9 +158,9 @@ def probes(
     on which something listens (`listening`: transport, port), and one closed port."""
     ports = {(flow.transport, flow.port) for flow in every} | set(listening) | {("tcp", CLOSED), ("udp", CLOSED)}
     allowed = {(flow.transport, flow.address, flow.port) for flow in every if flow.open_to(source)}
+    others = [address for address in targets if address != source]
     return [
         Probe(transport, address, port, (transport, address, port) in allowed)
-        for address in targets
+        for address in others
         for transport, port in sorted(ports)
-        if address != source
     ]

@@ -83,12 +83,12 @@ class GuardRecord:
     def values(self) -> dict[str, object]:
         """All that a file can take back, by name. The value of a revoked key is False."""
         plain = {key: getattr(self, name) for key, name in GUARDED.items() if name}
-        shows = (*self.shows, *(show.name for show in self.timed))
-        return {
-            **{KEY + key: key in self.operators for key in (*self.revoked, *self.operators)},
-            **{key: value for key, value in plain.items() if value},
-            **{SHOW + name: {show for show in self.timed if show.name == name} for name in shows},
-        }
+        values: dict[str, object] = {KEY + key: key in self.operators for key in (*self.revoked, *self.operators)}
+        values |= {key: value for key, value in plain.items() if value}
+        timed_names = [show.name for show in self.timed]
+        for name in (*self.shows, *timed_names):
+            values[SHOW + name] = {show for show in self.timed if show.name == name}
+        return values
 
     def differences(self, other: GuardRecord) -> list[str]:
         """The names of the values in which two records differ."""

@@ -155,11 +155,11 @@ def groups_of(inventory: Inventory, here: str = "") -> dict[str, Sequence[Any]]:
         secrets.check(inventory.topology)
     nodes = [node for node in inventory.topology.nodes if here in ("", node.name)]
     everyone = [(node.name, _data_for_project(inventory, node)) for node in nodes]
-    groups: dict[str, Sequence[Any]] = {
-        group: [node.name for node in nodes if group in node.groups]
-        for group in inventory.topology.all_groups()
-        if any(group in node.groups for node in nodes)
-    }
+    groups: dict[str, Sequence[Any]] = {}
+    for group in inventory.topology.all_groups():
+        members = [node.name for node in nodes if group in node.groups]
+        if members:
+            groups[group] = members
     return {"all": everyone, **groups}
 
 

@@ -17,7 +17,8 @@ def resized(topology: Topology) -> dict[str, str]:
     differences = {}
     for node, size in _read_sizes(topology):
         values = [(key, old, getattr(node, key)) for key, old in size._asdict().items()]
-        if changes := [f"{key} {old or 'none'} to {new or 'none'}" for key, old, new in values if old != new]:
+        changes = [f"{key} {old or 'none'} to {new or 'none'}" for key, old, new in values if old != new]
+        if changes:
             differences[node.name] = ", ".join(changes)
     return differences
 

@@ -37,11 +37,12 @@ class Window:
 def windows(topology: Topology) -> dict[str, Window]:
     """The declared hosts that are in maintenance now."""
     stored = json.loads(cluster_record.read(topology, RECORD) or "{}")
-    return {
-        node.name: Window(entry["until_s"], entry["reason"], tuple(entry["paused"]), entry["is_patch"])
-        for node in topology.nodes
-        if (entry := stored.get(node.name)) and entry["until_s"] > time.time()
-    }
+    current = {}
+    for node in topology.nodes:
+        entry = stored.get(node.name)
+        if entry and entry["until_s"] > time.time():
+            current[node.name] = Window(entry["until_s"], entry["reason"], tuple(entry["paused"]), entry["is_patch"])
+    return current
 
 
 def record(topology: Topology, name: str, window: Window | None) -> None:
@@ -78,4 +79,6 @@ def without_paused_collectors(inventory: Inventory) -> Inventory:
     if topology.in_group("balancer") or len(collectors) < 2:
         return inventory
     paused = {name for name, window in windows(topology).items() if "primetime-collector" in window.paused}
-    return as_down(inventory, [node for node in collectors if node.name in paused]) if paused else inventory
+    if not paused:
+        return inventory
+    return as_down(inventory, [node for node in collectors if node.name in paused])

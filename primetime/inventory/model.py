@@ -56,11 +56,14 @@ class HostsDown(NotAsDeclared):
 def advice_for_down(topology: Topology, down: Mapping[str, str]) -> str:
     """The next step for hosts that are down. A server's reason can also be the error of its login."""
     if {STOPPED, MISSING}.isdisjoint(down.values()):  # `up` starts no server, and claims none while another is down
-        if silent := ", ".join(name for name, reason in down.items() if reason == SILENT):
+        silent = ", ".join(name for name, reason in down.items() if reason == SILENT)
+        if silent:
             return f"check the network, or switch on or restart {silent}: services start by themselves"
-        if errors := [reason for reason in down.values() if reason.startswith(NO_LOGIN)]:
+        errors = [reason for reason in down.values() if reason.startswith(NO_LOGIN)]
+        if errors:
             return next((step for sign, step in _LOGIN_ADVICE.items() if sign in errors[0]), _LOGIN_NEEDS)
-        if paused := [name for name, reason in down.items() if reason.startswith(IN_MAINTENANCE)]:
+        paused = [name for name, reason in down.items() if reason.startswith(IN_MAINTENANCE)]
+        if paused:
             return f"wait, or end that with {topology.command('maintain', paused[0], '--end')}"
     return f"run {advice.up(topology)}"
 
@@ -199,13 +202,16 @@ class Inventory:
     def running(self, group: str) -> list[NodeSpec]:
         """The hosts of a group that are not down. HostsDown if all are; UsageError if the topology has none."""
         nodes = self._hosts_of(group)
-        if running := [node for node in nodes if node.name not in self.down]:
+        running = [node for node in nodes if node.name not in self.down]
+        if running:
             return running
         raise HostsDown(self.topology, self.down_among(nodes), f"no {label(group)} runs")
 
     def require(self, *groups: str) -> None:
         """Raise HostsDown if any host of these groups is down. All hosts are in `base`."""
-        if down := self.down_among(node for node in self.topology.nodes if set(groups) & set(node.groups)):
+        nodes = [node for node in self.topology.nodes if set(groups) & set(node.groups)]
+        down = self.down_among(nodes)
+        if down:
             raise HostsDown(self.topology, down, "nothing was done")
 
     def _hosts_of(self, group: str) -> list[NodeSpec]:
@@ -247,13 +253,17 @@ class Inventory:
 
     def endpoints(self, node: NodeSpec, data: Mapping[str, Any]) -> list[tuple[str, Endpoint]]:
         """(inventory group, endpoint) of every endpoint on a host."""
-        is_strict = self.topology.is_strict
-        return [
-            (group, replace(endpoint, users=(*endpoint.users, *endpoint.strict_users)) if is_strict else endpoint)
-            for group in node.groups
-            if group in settings_classes() and (group != "base" or self.topology.can(Ability.LOG_IN))
-            for endpoint in from_data(settings_classes()[group], data).exposes()
-        ]
+        endpoints = []
+        for group in node.groups:
+            if group not in settings_classes():
+                continue
+            if group == "base" and not self.topology.can(Ability.LOG_IN):
+                continue
+            for endpoint in from_data(settings_classes()[group], data).exposes():
+                if self.topology.is_strict:
+                    endpoint = replace(endpoint, users=(*endpoint.users, *endpoint.strict_users))
+                endpoints.append((group, endpoint))
+        return endpoints
 
     def endpoint(self, group: str, name: str) -> tuple[str, int]:
         """(address, port) of an endpoint on the first running host of a group. Raises the errors of `running`."""
@@ -269,15 +279,14 @@ class Inventory:
 
     def endpoints_on(self, nodes: Iterable[NodeSpec], group: str, name: str) -> list[tuple[str, int]]:
         """(address, port) of a group's endpoint on each of `nodes`. UsageError if none has it."""
-        found = [
-            (self.located[node.name].address, endpoint.port)
-            for node in nodes
-            for owner, endpoint in self.endpoints(node, self.settings(node))
-            if owner == group and endpoint.name == name
-        ]
-        if not found:
+        addresses = []
+        for node in nodes:
+            for owner, endpoint in self.endpoints(node, self.settings(node)):
+                if owner == group and endpoint.name == name:
+                    addresses.append((self.located[node.name].address, endpoint.port))
+        if not addresses:
             raise self._lacks(group)
-        return found
+        return addresses
 
     def entrance(self, endpoint: str = "http") -> list[tuple[str, int]]:
         """(address, port) to which phones connect: the running load balancers, or collectors if there are none."""

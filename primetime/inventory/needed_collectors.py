@@ -36,12 +36,14 @@ def shares_by_show(topology: Topology) -> Mapping[str, float]:
 
 def rate_warnings(topology: Topology) -> dict[str, str]:
     """Show → a warning, if the measured rates need more collectors than the show gets."""
-    sizing, planned = topology.sizing, by_show(topology)
-    return {
-        show: crowds.rate_warning(load, needed, sizing)
-        for show, load in _loads(topology).items()
-        if (needed := _count(topology, load, sizing.sizing_figures())) > max(_always_running(topology), planned[show])
-    }
+    sizing = topology.sizing
+    planned = by_show(topology)
+    warnings = {}
+    for show, load in _loads(topology).items():
+        needed = _count(topology, load, sizing.sizing_figures())
+        if needed > max(_always_running(topology), planned[show]):
+            warnings[show] = crowds.rate_warning(load, needed, sizing)
+    return warnings
 
 
 def cold_by_key(topology: Topology) -> dict[str, dict[str, int]]:

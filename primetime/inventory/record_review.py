@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -216,31 +216,36 @@ class Review:
 
     def record_checkout(self) -> None:
         """Note that the checkout was applied, wholly or in part. A failure is only a notice."""
-        checkout, earlier = self.checkout, self._origins
+        checkout = self.checkout
+        earlier = self._origins
         if not checkout.head:
             return
-        now, history = Origin(checkout.values[WHOLE_FILE], checkout.head, clone=checkout.clone), checkout.history
-        edit = vars(now) if history.topology.get(WHOLE_FILE, now.value) != now.value else {}
+        now = Origin(checkout.values[WHOLE_FILE], checkout.head, clone=checkout.clone)
+        is_edited = checkout.history.topology.get(WHOLE_FILE, now.value) != now.value
+        edit = vars(now) if is_edited else {}
         new = {"commit": now.commit, "origins": ""}
         if self.is_strict or checkout.folder != REPO:  # primetime's own history would slow down the demo
-            names = (
-                earlier
-                if self.applied.get("origins")
-                else (*filter(may_be_input, history.file_changes), *history.topology_changes)
-            )
-            origins = {
-                name: checkout.origin(name, earlier.get(name))
-                for name in sorted({*names, *checkout.values} - {WHOLE_FILE} - checkout.unread)
-                if name.startswith(FILE) or (checkout.is_tracked and not _is_in_guard_record(name))
-                if not name.startswith(_COMMIT)
-            }
-            new["origins"] = pack_origins(origins)
-        if not new.items() <= self.applied.items() or self.applied.get("edit", {}).get("value") != edit.get("value"):
+            new["origins"] = pack_origins(self._origins_to_record(earlier))
+        is_recorded = new.items() <= self.applied.items()
+        if not is_recorded or self.applied.get("edit", {}).get("value") != edit.get("value"):
             applied = {**new, "by": now.by, "at": now.at, "edit": edit}
             try:
                 cluster_record.write(self.topology, APPLIED, json.dumps(applied))
             except Exception as error:  # also libcloud's
                 notices.send(f"the applied commit was not recorded: {error_text.describe(error)}")
+
+    def _origins_to_record(self, earlier: Mapping[str, Origin]) -> dict[str, Origin]:
+        checkout = self.checkout
+        if self.applied.get("origins"):
+            known = set(earlier)
+        else:
+            known = {*filter(may_be_input, checkout.history.file_changes), *checkout.history.topology_changes}
+        origins = {}
+        for name in sorted({*known, *checkout.values} - {WHOLE_FILE} - checkout.unread):
+            is_compared = name.startswith(FILE) or (checkout.is_tracked and not _is_in_guard_record(name))
+            if is_compared and not name.startswith(_COMMIT):
+                origins[name] = checkout.origin(name, earlier.get(name))
+        return origins
 
 
 def _is_in_guard_record(name: str) -> bool:

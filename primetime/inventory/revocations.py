@@ -72,7 +72,8 @@ def with_hosts_keys(topology: Topology, record: GuardRecord, hosts: Logins) -> G
 def require_none_listed(topology: Topology, record: GuardRecord | None, hint: str) -> None:
     """PrimetimeError if the topology lists a revoked key."""
     listed = revoked_keys.fingerprints(topology.operators)
-    if names := sorted({name for key, name in listed.items() if record and key in record.revoked}):
+    names = sorted({name for key, name in listed.items() if record and key in record.revoked})
+    if names:
         raise PrimetimeError(f"{topology.given} lists the revoked key of {', '.join(names)}", hint)
 
 

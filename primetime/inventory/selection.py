@@ -68,11 +68,11 @@ def _matching(topology: Topology, words: Sequence[str]) -> set[str]:
 def _match_hosts(topology: Topology, word: str) -> list[str]:
     """The hosts of the first meaning that the word has: a name or pattern, a group of the topology, a role, `all`."""
     nodes = topology.nodes
-    names = (
-        [node.name for node in nodes if fnmatchcase(node.name, word)]
-        or hosts_by_group(topology).get(word)
-        or [node.name for node in nodes if word == ALL or word in _role_names(node)]
-    )
+    names = [node.name for node in nodes if fnmatchcase(node.name, word)]
+    if not names:
+        names = hosts_by_group(topology).get(word, [])
+    if not names:
+        names = [node.name for node in nodes if word == ALL or word in _role_names(node)]
     if not names:
         topology.require_nodes([word])
     return names

@@ -35,7 +35,8 @@ class ServersState(LocalState):
         """Also asks released servers, which still have data. NotAsDeclared if only a silent server may have it."""
         servers = self._site.survey_promptly()
         keepers = [server for server in servers if server.keeps_state]
-        if not keepers and (silent := [server for server in servers if server.state == UNREACHABLE]):
+        silent = [server for server in servers if server.state == UNREACHABLE]
+        if silent and not keepers:
             raise NotAsDeclared(f"no claimed server answers, and {silent[0].server} {silent[0].problem}")
         return newest(keepers).get(name, (0, ""))[1].strip()
 

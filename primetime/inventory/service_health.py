@@ -89,21 +89,21 @@ def examine(
     endpoints = inventory.endpoints(node, inventory.settings(node))
     requests = _requests(inventory.located[node.name].address, endpoints, pages)
     texts: dict[str, str] = {}
+    units: dict[str, str] = {}
     if local := inventory.processes(node.name):
         if local.is_paused:
             return Health(node, SILENT)
-        answers, units = service_probe.exchange_all(requests), {}
+        answers = service_probe.exchange_all(requests)
         faults = list(_process_faults(local, node))
     else:
-        classes = [(group, cls) for group, cls in settings_classes().items() if group in node.groups]
-        # ssh answers, and a server's owner may start it by a socket
-        units = {unit: group for group, cls in classes for unit in cls.services if unit != "ssh"}
+        units = _units_of(node)
         paths = [file.path for file in files if file.group in node.groups]
         try:
             seen = _look(inventory.host(node.name), list(units), requests, paths)
         except (PrimetimeError, ValueError) as error:
             return Health(node, SILENT if ssh.is_no_answer(str(error)) else f"cannot be examined ({error})")
-        answers, faults = seen["answers"], list(_unit_faults(units, endpoints, seen))
+        answers = seen["answers"]
+        faults = list(_unit_faults(units, endpoints, seen))
         texts = seen.get("files", {})
     faulty = {fault.group for fault in faults}
     faults += _answer_faults(units, [pair for pair in endpoints if pair[0] not in faulty], answers)
@@ -112,12 +112,23 @@ def examine(
     return Health(node, "", tuple(faults), bodies, {file: texts[file.path] for file in files if file.path in texts})
 
 
+def _units_of(node: NodeSpec) -> dict[str, str]:
+    """Unit → its group. ssh is left out: it answers, and a server's owner may start it by a socket."""
+    units = {}
+    for group, cls in settings_classes().items():
+        if group in node.groups:
+            units |= {unit: group for unit in cls.services if unit != "ssh"}
+    return units
+
+
 def _requests(address: str, endpoints: list[tuple[str, Endpoint]], pages: tuple[Page, ...]) -> dict[str, Any]:
     """The arguments of `service_probe.exchange`, by port for probes, and by page."""
-    requests, wait_s = dict[str, Any](), ssh.login_limit(RESPONSE_S)
+    requests: dict[str, Any] = {}
+    wait_s = ssh.login_limit(RESPONSE_S)
     for group, endpoint in endpoints:
         where = "127.0.0.1" if endpoint.loopback else address, endpoint.port
-        if probe := _probe_for(group, endpoint, [other for owner, other in endpoints if owner == group]):
+        of_group = [other for owner, other in endpoints if owner == group]
+        if probe := _probe_for(group, endpoint, of_group):
             requests[str(endpoint.port)] = *where, probe, wait_s, 0.0
         for page in pages:
             if page[:2] == (group, endpoint.name):

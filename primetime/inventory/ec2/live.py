@@ -165,9 +165,11 @@ def _require_nodes(topology: Topology, found: Iterable[Machine]) -> None:
         raise UsageError(f"{topology.name}: {which}", hint=advice.start_hosts(topology))
 
 
-def _require_disks(topology: Topology, found: Iterable[Machine], disks: Mapping[str, int]) -> None:
+def _require_disks(topology: Topology, machines: Iterable[Machine], disks: Mapping[str, int]) -> None:
     """Raise PrimetimeError if a node's data disk is not attached: its roles would use the root disk."""
-    if lacking := [each.name for each in found if disks.get(each.group) and not each.disk and not each.baking]:
+    needing_disk = [machine for machine in machines if disks.get(machine.group) and not machine.baking]
+    lacking = [machine.name for machine in needing_disk if not machine.disk]
+    if lacking:
         raise PrimetimeError(
             f"{topology.name}: the data disk of {', '.join(lacking)} is not attached yet",
             hint=f"attach it with {topology.command('up', '--yes')}",

@@ -41,13 +41,14 @@ class Ec2Locator(Locator):
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
         cloud = cloud_of(self.topology)
         fixed = [inventory.located[node.name] for node in inventory.fixed]
+        zones = {access.address: access.zone for access in fixed if access.zone}
+        trusted = [cidr for cidr in inventory.controllers if cidr not in cloud.ssh_only]
         return super().host_data(inventory) | {
             "is_network_shared": bool(cloud.vpc),
             "shared_key": ec2_names.key_comment(self.topology.name),
             "is_on_ec2": True,
-            "host_zones": {where.address: where.zone for where in fixed if where.zone},
-            # a change of the others restarts no service
-            "controllers": [cidr for cidr in inventory.controllers if cidr not in cloud.ssh_only],
+            "host_zones": zones,
+            "controllers": trusted,  # a change of the others restarts no service
         }
 
     def probing_address(self, inventory: Inventory) -> None:

@@ -17,13 +17,15 @@ from primetime.inventory.ec2.ssh import Machine
 from primetime.topology import Topology, ec2_names
 
 
-def without_lost_nodes(services: Aws, topology: Topology, found: Sequence[Machine]) -> Topology:
-    """The topology for this machine, one of `found`: without terminated nodes, unless it is a fixed node itself."""
-    declared, existing = {node.name for node in topology.nodes}, {each.name for each in found}
-    if declared <= existing or not any(_is_this_machine(each) for each in found if each.name not in declared):
+def without_lost_nodes(services: Aws, topology: Topology, machines: Sequence[Machine]) -> Topology:
+    """The topology for this machine, one of `machines`: without terminated nodes, unless it is a fixed node itself."""
+    declared = {node.name for node in topology.nodes}
+    existing = {machine.name for machine in machines}
+    undeclared = [machine for machine in machines if machine.name not in declared]
+    if declared <= existing or not any(map(_is_this_machine, undeclared)):
         return topology
     groups = {name: name.rpartition("-")[0] for name in declared - existing}
-    alive = {each.id for each in found}
+    alive = {machine.id for machine in machines}
     with_losses = {group for group in set(groups.values()) if _ever_booted(services, topology, group) - alive}
     return replace(topology, nodes=tuple(node for node in topology.nodes if groups.get(node.name) not in with_losses))
 

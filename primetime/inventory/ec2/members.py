@@ -22,12 +22,12 @@ def in_service(services: Aws, topology: Topology) -> set[str]:
 
 def _in_states(services: Aws, topology: Topology, states: tuple[str, ...]) -> set[str]:
     groups = {ec2_names.group(topology.name, group.name): group.name for group in topology.scaling_groups}
-    return {
-        f"{groups[group.name]}-{member.id}"
-        for group in (services.scaling.list_auto_scale_groups(list(groups)) if groups else ())
-        for member in group.members
-        if member.state in states
-    }
+    if not groups:
+        return set()
+    names = set()
+    for group in services.scaling.list_auto_scale_groups(list(groups)):
+        names |= {f"{groups[group.name]}-{member.id}" for member in group.members if member.state in states}
+    return names
 
 
 def unshipped_volumes(services: Aws, topology: Topology) -> list[str]:

@@ -74,7 +74,8 @@ def find(services: Services, topology: str, resources: Iterable[Resource]) -> It
         with contextlib.suppress(NotFound):  # lists include deleted queues for a minute
             if not ec2_names.is_dead_letters(aws_name) and services.queues.tags(url).get(OWNER) == topology:
                 yield "queue", aws_name.removeprefix(prefix), url, *_read_queue(services, url)
-    for name in dict.fromkeys(word for mark in marks for word in mark.split() if word != NONE):
+    buckets = [name for name in " ".join(marks).split() if name != NONE]
+    for name in dict.fromkeys(buckets):
         aws_name = ec2_names.app_bucket(topology, name, services.ec2.region_name, services.account)
         if _exists(services, aws_name):
             yield "app-bucket", name, aws_name, {}, {}

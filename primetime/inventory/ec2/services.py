@@ -41,7 +41,8 @@ class Aws:
     @property
     def calls(self) -> list[str]:
         """Every action that was sent."""
-        return [call for driver in vars(self).values() if isinstance(driver, AwsDriver) for call in driver.calls]
+        drivers = [value for value in vars(self).values() if isinstance(value, AwsDriver)]
+        return [call for driver in drivers for call in driver.calls]
 
     @cached_property
     def queues(self) -> QueuesDriver:

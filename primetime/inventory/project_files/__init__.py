@@ -76,7 +76,8 @@ class ProjectFiles:
         for name in filter(is_inside, self._left_out):
             private.add(name, with_private=True)
         names = {*self.listing.files, *self.listing.links, *private.files}
-        unused = {name for name in names & self._reached if _is_code(name)} - {name for name, _ in self._sources()}
+        reached_code = {name for name in names & self._reached if _is_code(name)}
+        unused = reached_code - {name for name, _ in self._sources()}
         return names - unused
 
     def unusual_files(self) -> list[str]:

@@ -108,12 +108,12 @@ class PythonFile:
         if function in _READS_ITSELF or (function == "open" and owners != ["*"]):
             return owners
         if function in ("glob", "iglob", "rglob"):
-            folders = (
-                [""] if owners == ["*"] else [owner + ("/**/" if function == "rglob" else "/") for owner in owners]
-            )
+            separator = "/**/" if function == "rglob" else "/"
+            folders = [""] if owners == ["*"] else [owner + separator for owner in owners]
             return [folder + re.sub(r"\[([*?[])]", r"\1", pattern) for folder in folders for pattern in first]
         if ast.unparse(call.func) == "local.shell":
-            return [word for command in first for word in command.split() if re.match(r"(\./)?\w.*[./]\w", word)]
+            arguments = " ".join(first).split()
+            return [word for word in arguments if re.match(r"(\./)?\w.*[./]\w", word)]
         is_read = function in _READS_ARGUMENT or (given and function not in _HAS_REMOTE_SOURCE)
         return first if is_read else []
 

@@ -65,7 +65,7 @@ def used_words(tree: ast.Module) -> set[str]:
     imports = [node for node in tree.body if isinstance(node, ast.Import | ast.ImportFrom)]
     words = set(re.findall(r"\w+", "\n".join(ast.unparse(node) for node in tree.body if node not in imports)))
     bound = {*words, "*"}
-    used = [node for node in imports if any((each.asname or each.name).split(".")[0] in bound for each in node.names)]
+    used = [node for node in imports if not bound.isdisjoint(_bound_names(node))]
     return words.union(re.findall(r"\w+", "\n".join(map(ast.unparse, used))))
 
 
@@ -76,9 +76,17 @@ def imported_words(tree: ast.Module) -> list[set[str]]:
     return [set(re.findall(r"[\w-]+", ast.unparse(node))) for node in (*imports, *calls)]
 
 
+def _bound_names(statement: ast.Import | ast.ImportFrom) -> list[str]:
+    return [(alias.asname or alias.name).split(".")[0] for alias in statement.names]
+
+
+def _names_in(tree: ast.Module) -> set[str]:
+    return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+
+
 def remove_uncalled_functions(tree: ast.Module) -> None:
     """Leave the code that an import of the file runs."""
     functions = {node.name: node for node in tree.body if isinstance(node, ast.FunctionDef)}
     tree.body = [node for node in tree.body if not isinstance(node, ast.FunctionDef)]
-    while called := {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)} & functions.keys():
+    while called := _names_in(tree) & functions.keys():
         tree.body += map(functions.pop, sorted(called))
