@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -113,15 +114,22 @@ def test_machines_for_baking_have_a_separate_name_and_addresses() -> None:
     assert "addresses" in text["groups"]["redis"]  # what was given is as it was
 
 
-def test_jvm_classes_are_archived_at_the_end_and_mapped_at_the_next_start() -> None:
+def test_jvm_classes_are_archived_at_the_end_and_mapped_at_the_next_start(tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(jvm_class_archive, "FOLDER", tmp_path)
     told: list[str] = []
     jvm_class_archive.record(["redis"], told.append)  # type: ignore[arg-type]
     assert told == []
     jvm_class_archive.record(["base", "hdfs", "hdfs_namenode"], told.append)  # type: ignore[arg-type]
     jvm_class_archive.activate(["base", "hdfs", "hdfs_namenode"], told.append)  # type: ignore[arg-type]
     record, keep = told
-    assert "for unit in primetime-hdfs-namenode;" in record
-    assert "systemctl stop primetime-hdfs-namenode\n" in keep
+    variables = tmp_path / "primetime-hdfs-namenode.env"
+    subprocess.run(["sh", "-ec", record], check=True)
+    assert variables.read_text() == "CLASSES=-XX:ArchiveClassesAtExit=/dev/shm/primetime-hdfs-namenode.jsa\n"
+    (written := tmp_path / "shm").mkdir()
+    (written / "primetime-hdfs-namenode.jsa").write_text("classes")
+    script = f'systemctl() {{ echo "$@"; }}\n{keep.replace("/dev/shm/", f"{written}/")}'
+    assert subprocess.check_output(["sh", "-ec", script], text=True) == "stop primetime-hdfs-namenode\n"
+    assert variables.read_text() == f"CLASSES=-XX:SharedArchiveFile={tmp_path}/primetime-hdfs-namenode.jsa\n"
 
 
 def test_only_containers_become_boxes() -> None:
