@@ -58,16 +58,16 @@ def unpacked_folder() -> Path:
 
 def check(jars: Path, lock: Path) -> None:
     """Compare a folder with a lock file. PrimetimeError names the first jar that is different, missing or extra."""
-    wanted, found = read_lock(lock), _sums(jars)
-    wrong = [name for name in sorted(wanted.keys() | found.keys()) if wanted.get(name) != found.get(name)]
+    wanted, actual = read_lock(lock), _sums(jars)
+    wrong = [name for name in sorted(wanted.keys() | actual.keys()) if wanted.get(name) != actual.get(name)]
     if not wrong:
         return
-    altered = [name for name in wrong if name in wanted and name in found]
+    altered = [name for name in wrong if name in wanted and name in actual]
     name, repository = (altered or wrong)[0], cache() / "m2"
     others = f" (and {len(wrong) - 1} more)" if len(wrong) > 1 else ""
     problem = (
         f"{name}{others}: {lock} expects sha256 {wanted.get(name, 'of no such jar')}, but Maven downloaded "
-        f"{found.get(name, 'none')}"
+        f"{actual.get(name, 'none')}"
     )
     if not altered:
         raise PrimetimeError(problem, hint=f"if you have changed {POM}, run {lock_command(lock.parent)}")

@@ -79,12 +79,15 @@ class Authority:
     def has_issued(self, pem: str, names: Sequence[str]) -> bool:
         """Whether this CA has signed the certificate, for exactly these names, and it stays valid for RENEWED."""
         try:
-            found = x509.load_pem_x509_certificate(pem.encode())
-            found.verify_directly_issued_by(self.certificate)
-            shown = found.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+            certificate = x509.load_pem_x509_certificate(pem.encode())
+            certificate.verify_directly_issued_by(self.certificate)
+            shown = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         except (ValueError, TypeError, x509.ExtensionNotFound, InvalidSignature):
             return False
-        return set(shown) == {_name(name) for name in names} and found.not_valid_after_utc > datetime.now(UTC) + RENEWED
+        return (
+            set(shown) == {_name(name) for name in names}
+            and certificate.not_valid_after_utc > datetime.now(UTC) + RENEWED
+        )
 
 
 def file() -> Path:

@@ -75,8 +75,8 @@ def forget() -> list[str]:
 
 def _browsers() -> list[Path]:
     """The existing stores of Chromium and of Firefox's profiles, each once."""
-    found = [*_chromium_stores(), *_in_sandboxes(".pki/nssdb", ".local/share/pki/nssdb", "data/pki/nssdb")]
-    return list(dict.fromkeys(folder.resolve() for folder in (*found, *_firefox_profiles()) if folder.is_dir()))
+    stores = [*_chromium_stores(), *_in_sandboxes(".pki/nssdb", ".local/share/pki/nssdb", "data/pki/nssdb")]
+    return list(dict.fromkeys(folder.resolve() for folder in (*stores, *_firefox_profiles()) if folder.is_dir()))
 
 
 def _chromium_stores() -> tuple[Path, Path]:

@@ -185,9 +185,9 @@ class Console:
 
     def _name_log(self) -> None:
         if self.log and self.log.exists:
-            said = self._complained
+            has_complained = self._complained
             self.print_error(f"primetime: log: {self.log.path}")
-            self._complained = said
+            self._complained = has_complained
 
     def expect(self, verb: str, stages: list[str], otherwise: dict[str, float]) -> None:
         """Announce all stages, with their durations from the last run on this machine, or else `otherwise`.
@@ -316,10 +316,10 @@ def _escaped(text: str) -> str:
 
 def _remembered() -> dict[str, dict[str, float]]:
     try:
-        found = json.loads((home() / "seconds.json").read_text())
+        remembered = json.loads((home() / "seconds.json").read_text())
     except (OSError, ValueError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return remembered if isinstance(remembered, dict) else {}
 
 
 def _columns(stream: TextIO) -> int:
@@ -341,19 +341,19 @@ def table(
     widths = [max(len(line[column]) for line in lines) for column in range(len(head))]
     columns = columns or _columns(sys.stdout)
     for last in reversed(range(len(head))):
-        left = sum(widths[:last]) + 2 * last
+        indent_width = sum(widths[:last]) + 2 * last
         longest_word = max((len(word) for line in lines for word in line[last].split()), default=0)
-        if columns - left >= max(longest_word, min(widths[last], MIN_WRAPPED)):
+        if columns - indent_width >= max(longest_word, min(widths[last], MIN_WRAPPED)):
             break
     output = []
     for number, line in enumerate(lines):
-        first, *more = _wrapped(line[last], columns - left) or [""]
+        first, *more = _wrapped(line[last], columns - indent_width) or [""]
         padded = [*map(str.ljust, line[:last], widths), first]
         if number == 0:
             output.append(painted("  ".join(padded).rstrip(), "bold", sys.stdout))
         else:
             output.append("  ".join(_coloured(cell, colours or {}) for cell in padded).rstrip())
-        output += [" " * left + words for words in more]
+        output += [" " * indent_width + words for words in more]
         for title, cell in zip(head[last + 1 :], line[last + 1 :], strict=True):
             if number and cell:
                 output += [f"    {words}" for words in _wrapped(f"{title}: {cell}" if title else cell, columns - 4)]

@@ -49,6 +49,6 @@ def _full() -> dict[str, int]:
 
 def free_mb(path: Path) -> int:
     """Free MB at a path, or at its nearest existing parent."""
-    there = next(folder for folder in (path, *path.parents) if folder.exists())
-    system = os.statvfs(there)
+    existing = next(folder for folder in (path, *path.parents) if folder.exists())
+    system = os.statvfs(existing)
     return system.f_bavail * system.f_frsize // 1_000_000

@@ -101,7 +101,7 @@ def holder(path: Path) -> str | None:
     if not is_locked(path):
         return None
     try:
-        found = json.loads(path.read_text())
-        return identity.lock_holder(found["command"], found["pid"], found["since"], found.get("by", "this machine"))
+        record = json.loads(path.read_text())
+        return identity.lock_holder(record["command"], record["pid"], record["since"], record.get("by", "this machine"))
     except (OSError, ValueError, KeyError):  # the holder is still writing the file
         return "another process"

@@ -88,8 +88,8 @@ def commits_with_parents(folder: Path, revision: str, names: Iterable[str]) -> l
 
 
 def _find_blobs(separator: str, output: str | None) -> list[tuple[str, str]]:
-    found = re.findall(rf" (\w{{40,}}){separator}([^\0]+)\0", output or "")
-    return [(path, blob[:SHOWN_DIGITS] if blob.strip("0") else "") for blob, path in found]
+    pairs = re.findall(rf" (\w{{40,}}){separator}([^\0]+)\0", output or "")
+    return [(path, blob[:SHOWN_DIGITS] if blob.strip("0") else "") for blob, path in pairs]
 
 
 def _output(folder: Path, *words: str) -> str | None:

@@ -55,10 +55,10 @@ def host_markers(python: str, machine: str) -> dict[str, str]:
     }
 
 
-def _refuse_other_bytes(said: str, lock: Path) -> None:
+def _refuse_other_bytes(pip_output: str, lock: Path) -> None:
     """Raise PrimetimeError if pip reports that a wheel does not match its hash in the lock file."""
-    expected = re.findall(r"Expected(?: +or| sha256) ([0-9a-f]{64})", said)
-    got, wheel = re.search(r"Got +([0-9a-f]{64})", said), re.search(r"([\w.+-]+\.whl)", said)
+    expected = re.findall(r"Expected(?: +or| sha256) ([0-9a-f]{64})", pip_output)
+    got, wheel = re.search(r"Got +([0-9a-f]{64})", pip_output), re.search(r"([\w.+-]+\.whl)", pip_output)
     if expected and got:
         raise PrimetimeError(
             f"{wheel[1] if wheel else 'a wheel'}: {lock} expects sha256 {' or '.join(expected)}, but pip downloaded "

@@ -37,10 +37,10 @@ def read() -> dict[str, Any]:
     if not file.is_file():
         return {}
     try:
-        found = tomllib.loads(decoded(inputs.read_bytes(file, "a TOML file"), str(file)))
+        content = tomllib.loads(decoded(inputs.read_bytes(file, "a TOML file"), str(file)))
     except tomllib.TOMLDecodeError as error:
         raise UsageError(f"{file}: invalid TOML: {error}", hint='write lines like topology = "demo"') from None
-    for key, value in found.items():
+    for key, value in content.items():
         if key == "bundle":
             if not isinstance(value, list) or not all(isinstance(each, str) and each.strip("!") for each in value):
                 raise UsageError(f"{file}: bundle is {value!r}", hint='write a list of paths: bundle = ["data/*.csv"]')
@@ -49,11 +49,11 @@ def read() -> dict[str, Any]:
             raise UsageError(f"{file}: unknown key {key}", hint=suggestion(key, [*KEYS, "bundle"]) or _examples())
         if not isinstance(value, str) or not value:
             raise UsageError(f"{file}: {key} is {value!r}", hint=f'write text in quotes: {key} = "{KEYS[key]}"')
-    if is_newer(found.get("version", VERSION)):
+    if is_newer(content.get("version", VERSION)):
         raise UsageError(
-            f"{file} needs primetime {found['version']}, and this is {VERSION}", hint="install the newer version"
+            f"{file} needs primetime {content['version']}, and this is {VERSION}", hint="install the newer version"
         )
-    return found
+    return content
 
 
 def _examples() -> str:

@@ -47,11 +47,11 @@ class RemoteShell:
 
     def _until(self, end: bytes) -> bytes:
         data, searched = bytearray(self._pending), 0
-        while (found := data.find(end, searched)) < 0:
+        while (end_at := data.find(end, searched)) < 0:
             searched = max(0, len(data) - len(end))
             received = self._read()
             if not received:
                 raise ShellEnded("the connection to the host was lost: it went down, or its sshd was restarted")
             data += received
-        self._pending = bytes(data[found + len(end) :])
-        return bytes(data[:found])
+        self._pending = bytes(data[end_at + len(end) :])
+        return bytes(data[:end_at])

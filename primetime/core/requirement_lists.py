@@ -85,8 +85,8 @@ def _text(file: Path) -> str:
 
 def _files_of(source: Path) -> Iterator[Path]:
     if not any((source / name).exists() for name in ("pyproject.toml", "setup.py")):
-        found = sorted([*source.glob("*"), *source.glob("*/*")])  # an index has a folder for each package
-        archives = (path for path in found if path.name.endswith(_ARCHIVES) and path.is_file())
+        paths = sorted([*source.glob("*"), *source.glob("*/*")])  # an index has a folder for each package
+        archives = (path for path in paths if path.name.endswith(_ARCHIVES) and path.is_file())
         yield from [source] if source.is_file() else archives
         return
     for parent, folders, names in os.walk(source):

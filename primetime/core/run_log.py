@@ -101,14 +101,14 @@ class Run:
 
 def runs(topology: str) -> list[Run]:
     """Logged runs of a topology, newest first."""
-    found = []
+    parsed_runs = []
     for path in sorted(folder().glob("*.log"), reverse=True):
         named = _NAME.fullmatch(path.name)
         if named and named[3] == topology:
             began = datetime.strptime(named[1], "%Y%m%dT%H%M%S.%fZ").replace(tzinfo=UTC)
             with contextlib.suppress(OSError):  # just removed by another run
-                found.append(_read(path, began.isoformat(timespec="seconds"), named[2], topology))
-    return found
+                parsed_runs.append(_read(path, began.isoformat(timespec="seconds"), named[2], topology))
+    return parsed_runs
 
 
 def _read(path: Path, began: str, verb: str, topology: str) -> Run:

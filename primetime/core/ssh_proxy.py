@@ -38,10 +38,10 @@ class ProxyProcess:
     """A running proxy command, with a socket as its input and output. It ends when the socket is closed."""
 
     def __init__(self, command: Sequence[str]) -> None:
-        self.socket, theirs = socket.socketpair()
+        self.socket, child_end = socket.socketpair()
         self._errors = tempfile.TemporaryFile()  # noqa: SIM115
-        with theirs:
-            end = theirs.fileno()
+        with child_end:
+            end = child_end.fileno()
             os.set_blocking(end, True)  # gevent's sockets are not
             self._process = subprocess.Popen(command, stdin=end, stdout=end, stderr=self._errors)
 

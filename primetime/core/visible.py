@@ -15,7 +15,7 @@ class Safe(str):
 
 def visible(text: str, keep: str = "") -> str:
     """Replace invisible characters by escapes like `\\x1b`, except those in `keep`."""
-    return _UNSEEN.sub(lambda found: found[0] if found[0] in keep else _escape(ord(found[0])), text)
+    return _UNSEEN.sub(lambda match: match[0] if match[0] in keep else _escape(ord(match[0])), text)
 
 
 def _escape(code: int) -> str:

@@ -53,10 +53,10 @@ def _compose_with(loader: Any, text: str, name: str) -> yaml.Node | None:
 def _estimate_depth(text: str) -> int:
     """An upper limit of the nesting depth, from brackets and dashes."""
     most = level = 0
-    for found in _BRACKET.finditer(text):
-        level += 1 if found[0] in "[{" else -1
+    for bracket in _BRACKET.finditer(text):
+        level += 1 if bracket[0] in "[{" else -1
         most = max(most, level)
-    return most + max((len(found[1].split()) for found in _DASHES.finditer(text)), default=0)
+    return most + max((len(bracket[1].split()) for bracket in _DASHES.finditer(text)), default=0)
 
 
 def _limit_depth(text: str) -> None:

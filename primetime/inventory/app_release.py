@@ -66,8 +66,8 @@ class History:
 
     def back_to(self, release: Deployed) -> History:
         """The history during a rollback. The release that is left is withdrawn."""
-        left = (self.current.version,) if self.current else ()
-        return replace(replace(self, withdrawn=(*self.withdrawn, *left)).then(release), is_rolling_back=True)
+        abandoned = (self.current.version,) if self.current else ()
+        return replace(replace(self, withdrawn=(*self.withdrawn, *abandoned)).then(release), is_rolling_back=True)
 
     def rollback_target(self, version: str = "") -> Deployed | None:
         """The release whose version begins with `version`. Without one: that of an unfinished rollback, or else the

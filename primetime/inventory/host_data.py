@@ -87,9 +87,9 @@ def declared_polls(topology: Topology) -> str:
 
 def _app_data(inventory: Inventory, debian: str) -> dict[str, Any]:
     """Data for hosts of the app: its release, and on EC2 the account that owns its queues and buckets."""
-    found: dict[str, Any] = {"app_release": inventory.app_releases[debian]}
+    app_data: dict[str, Any] = {"app_release": inventory.app_releases[debian]}
     region = inventory.topology.region
-    return found | {"aws_account": _account(region)} if region else found
+    return app_data | {"aws_account": _account(region)} if region else app_data
 
 
 @cache
@@ -101,18 +101,18 @@ def _account(region: str) -> dict[str, str]:
 
 def _monitoring_data(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
     """Data about all hosts, for the hosts that monitor them."""
-    address, found = inventory.located[node.name].address, dict[str, Any]()
+    address, monitoring_data = inventory.located[node.name].address, dict[str, Any]()
     if "monitoring" in node.groups:
-        found |= {
+        monitoring_data |= {
             "scrapes": prometheus_targets.jobs(inventory, inventory.fixed),
             "probes": prometheus_targets.probes(inventory, address, inventory.fixed)
             + prometheus_targets.public_probes(inventory.topology, node.name),
             "discovery": discovery.service_discovery(inventory, address),
         }
-        found |= {"showtimes": showtimes(inventory.topology)}
+        monitoring_data |= {"showtimes": showtimes(inventory.topology)}
     if "nagios" in node.groups:
-        found |= {"checks": prometheus_targets.checks(inventory, address)}
-    return found
+        monitoring_data |= {"checks": prometheus_targets.checks(inventory, address)}
+    return monitoring_data
 
 
 def pyinfra_groups(name: str = "") -> dict[str, Sequence[Any]]:
@@ -172,6 +172,6 @@ def _data_for_project(inventory: Inventory, node: NodeSpec) -> dict[str, Any]:
 def check_host_data(data: Mapping[str, Any], host: str, groups: Iterable[str] = ()) -> None:
     """UsageError for a setting that no role has, or of a wrong type. Only here is pyinfra's group_data available."""
     own = {name for group in groups for name in own_names(group, group_data().get(group, {}))}
-    found = problems({name: value for name, value in data.items() if name not in own}, f"data of {host}")
-    if found:
-        raise UsageError(joined(found))
+    mistakes = problems({name: value for name, value in data.items() if name not in own}, f"data of {host}")
+    if mistakes:
+        raise UsageError(joined(mistakes))

@@ -50,12 +50,12 @@ def cold_by_key(topology: Topology) -> dict[str, dict[str, int]]:
     """Show → type of key → the collectors for a cold crowd. A slow key is listed only if it needs additional ones."""
     if not _serves_given_certificate(topology):
         return {}
-    figures, found = {key: topology.sizing.sizing_figures(key) for key in (CHEAPEST_KEY, *KEY_COSTS)}, {}
+    figures, by_key = {key: topology.sizing.sizing_figures(key) for key in (CHEAPEST_KEY, *KEY_COSTS)}, {}
     for show, load in _loads(topology).items():
         needs = {key: _count(topology, crowds.as_cold(load), figures[key]) for key in figures}
         enough = max(needs[CHEAPEST_KEY], _always_running(topology))
-        found[show] = {key: needed for key, needed in needs.items() if needed > enough or key == CHEAPEST_KEY}
-    return found
+        by_key[show] = {key: needed for key, needed in needs.items() if needed > enough or key == CHEAPEST_KEY}
+    return by_key
 
 
 def key_warnings(topology: Topology, key: str) -> list[str]:

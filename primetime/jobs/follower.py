@@ -56,7 +56,8 @@ class Follower:
                 connection.wait()
                 return outcome
             if (code := connection.wait()) == OTHER_VERSION:
-                raise OtherVersion(said if (said := connection.last_error()).startswith("primetime ") else "")
+                last_error = connection.last_error()
+                raise OtherVersion(last_error if last_error.startswith("primetime ") else "")
             if code == relay.GONE:
                 raise JobGone
             raise ConnectionLost(connection.last_error() or ("it was killed" if code == 0 else "no answer"))

@@ -117,9 +117,9 @@ def read_after(
     node = names.get(address_of(Path(file.name)), [""])[0]
     with subprocess.Popen(command, stdin=file, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         for entry in entries(process.stdout or (), node, _known(names)):
-            if (found := int(entry["__CURSOR"].split(";")[1][2:], 16)) > header.last:
+            if (entry_number := int(entry["__CURSOR"].split(";")[1][2:], 16)) > header.last:
                 return
-            if found > number:
+            if entry_number > number:
                 yield entry
     if process.returncode:
         raise ChildProcessError(f"journalctl cannot read {file.name}")
@@ -140,8 +140,8 @@ def follow(folder: Path, selected: list[str], journalctl: Sequence[str]) -> Iter
                 header = read_header(file)
                 number, positions[header.id] = positions.get(header.id, 0), header.last
                 if command is later or "@" not in path.name:
-                    found = read_after(file, header, number, command, names)
-                    yield from (e for e in found if not wanted or e["_HOSTNAME"].partition(".")[0] in wanted)
+                    new_lines = read_after(file, header, number, command, names)
+                    yield from (e for e in new_lines if not wanted or e["_HOSTNAME"].partition(".")[0] in wanted)
         sys.stdout.flush()
         command = later
 

@@ -99,10 +99,10 @@ def _format_time(moment: datetime) -> str:
 
 def severity(text: str) -> str:
     """Return the severity that a text names. UsageError lists all severities."""
-    found = ALSO.get(text.lower(), text.lower())
-    if found not in SEVERITIES:
+    name = ALSO.get(text.lower(), text.lower())
+    if name not in SEVERITIES:
         raise UsageError(f"--severity {text}", hint=f"write one of {', '.join(SEVERITIES)}")
-    return found
+    return name
 
 
 def parse_time(text: str, zone: tzinfo | None, now: datetime) -> datetime:
@@ -114,17 +114,17 @@ def parse_time(text: str, zone: tzinfo | None, now: datetime) -> datetime:
     if clock := re.fullmatch(r"(\d{1,2}):(\d\d)(?::(\d\d))?", text):
         hour, minute, second = (int(part or 0) for part in clock.groups())
         if hour < 24 and minute < 60 and second < 60:
-            found = here.replace(hour=hour, minute=minute, second=second, microsecond=0)
-            return (found if found <= here else found - timedelta(days=1)).replace(tzinfo=zone).astimezone(zone)
+            parsed = here.replace(hour=hour, minute=minute, second=second, microsecond=0)
+            return (parsed if parsed <= here else parsed - timedelta(days=1)).replace(tzinfo=zone).astimezone(zone)
     if re.fullmatch(r"[\d.h]+[smhd]", text):
         return (now.astimezone(UTC) - timedelta(seconds=min(seconds(text), now.timestamp()))).astimezone(zone)
     try:
-        found = datetime.fromisoformat(text)
+        parsed = datetime.fromisoformat(text)
     except ValueError:
         raise UsageError(
             f"{text!r} is not a time", hint="write it like 20:35, 2026-11-28 20:35, or 10m for ten minutes ago"
         ) from None
-    return found if found.tzinfo else found.replace(tzinfo=zone).astimezone(zone)
+    return parsed if parsed.tzinfo else parsed.replace(tzinfo=zone).astimezone(zone)
 
 
 KEPT = STORE_FOLDER  # the released name

@@ -141,6 +141,6 @@ class Journals:
         process = self._processes[node]
         assert process.stdout and process.stderr
         yield from process.stdout
-        said = process.stderr.read().decode(errors="replace").strip().splitlines()
-        if process.wait() and (set(said) - {NO_UNIT} or process.returncode != NO_MATCH):
-            self.silent[node] = said[-1] if said else f"exit code {process.returncode}"
+        error_lines = process.stderr.read().decode(errors="replace").strip().splitlines()
+        if process.wait() and (set(error_lines) - {NO_UNIT} or process.returncode != NO_MATCH):
+            self.silent[node] = error_lines[-1] if error_lines else f"exit code {process.returncode}"

@@ -111,15 +111,15 @@ def read(tar: Path) -> Release:
     except (OSError, tarfile.TarError, ValueError) as error:
         raise UsageError(f"{tar} is not a release ({error})", hint="give a tar that `app deploy` has built") from None
     if about.get("format") != FORMAT:
-        found = f"of format {about['format']}" if about else f"without {ABOUT}"
+        difference = f"of format {about['format']}" if about else f"without {ABOUT}"
         raise UsageError(
-            f"{tar} is a tar {found}, but this version reads format {FORMAT}", hint="build the release again"
+            f"{tar} is a tar {difference}, but this version reads format {FORMAT}", hint="build the release again"
         )
-    found, digest = _sha256(tar), tar.with_name(f"{tar.name}.sha256")
-    if digest.is_file() and digest.read_text().split()[:1] != [found]:
+    difference, digest = _sha256(tar), tar.with_name(f"{tar.name}.sha256")
+    if digest.is_file() and digest.read_text().split()[:1] != [difference]:
         raise PrimetimeError(f"the checksum of {tar} is not the one in {digest.name}", hint="copy the file again")
     return Release(
-        tar, found, about["app"], about["version"], about["runtime"], about["debian"], tuple(about["processes"])
+        tar, difference, about["app"], about["version"], about["runtime"], about["debian"], tuple(about["processes"])
     )
 
 

@@ -54,12 +54,12 @@ def _npm(building: Building, *words: str) -> None:
         text=True,
         stdin=subprocess.DEVNULL,
     )
-    for left in building.vendor.iterdir():  # npm's temporary files
-        shutil.rmtree(left) if left.is_dir() else left.unlink()
+    for leftover in building.vendor.iterdir():  # npm's temporary files
+        shutil.rmtree(leftover) if leftover.is_dir() else leftover.unlink()
     if done.returncode:
-        said = "\n".join((done.stderr or done.stdout).splitlines()[-8:])
+        tail = "\n".join((done.stderr or done.stdout).splitlines()[-8:])
         raise PrimetimeError(
-            f"npm {words[0]} failed for {building.source}. Fix this and run the command again. npm's output:\n{said}"
+            f"npm {words[0]} failed for {building.source}. Fix this and run the command again. npm's output:\n{tail}"
         )
 
 

@@ -34,7 +34,7 @@ def read(folder: Path) -> dict[str, str]:
         raise UsageError(
             f"{path} cannot be read ({error.strerror})", hint=f"write one with a line like {like}"
         ) from None
-    found: dict[str, str] = {}
+    commands: dict[str, str] = {}
     for number, line in enumerate(text.splitlines(), 1):
         written = _with_plain_spaces(line).strip()
         if not written or written.startswith("#"):
@@ -45,14 +45,14 @@ def read(folder: Path) -> dict[str, str]:
                 f"{path}:{number}: {written[:60]!r} is not a process",
                 hint="write a name and a command, for example web: ./serve",
             )
-        if match[1] in found:
+        if match[1] in commands:
             raise UsageError(f"{path}:{number}: {match[1]} is defined twice", hint="remove one of the lines")
-        found[match[1]] = match[2]
+        commands[match[1]] = match[2]
         for problem in _find_traps(folder, match[2]):
             notices.send(f"warning: {path}:{number}: {problem}")
-    if not found:
+    if not commands:
         raise UsageError(f"{path} is empty", hint="write a line for each process, for example web: ./serve")
-    return found
+    return commands
 
 
 def _with_plain_spaces(line: str) -> str:
@@ -86,8 +86,8 @@ def scripts(commands: Mapping[str, str], environment: Mapping[str, str]) -> dict
     Each runs in its own release, also when the link to the current release changes later.
     """
     exports = "".join(f'export {key}="{value}"\n' for key, value in environment.items())
-    found = {ENVIRONMENT: f'# $here is the release\n{exports}cd "$here/app" || exit\n', "with": _script(".", '"$@"')}
-    return {**found, **{f"run/{name}": _script("..", _in_bash(command)) for name, command in commands.items()}}
+    by_name = {ENVIRONMENT: f'# $here is the release\n{exports}cd "$here/app" || exit\n', "with": _script(".", '"$@"')}
+    return {**by_name, **{f"run/{name}": _script("..", _in_bash(command)) for name, command in commands.items()}}
 
 
 def _in_bash(command: str) -> str:

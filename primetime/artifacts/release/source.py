@@ -23,14 +23,14 @@ def check(folder: Path) -> None:
 
 def files(folder: Path) -> dict[str, Path]:
     """Return {name: file} of the application. UsageError for a link that points outside the folder."""
-    found = dict(_files(folder, folder, ignored.rules(folder)))
-    total = sum(path.lstat().st_size for path in found.values())
+    by_name = dict(_files(folder, folder, ignored.rules(folder)))
+    total = sum(path.lstat().st_size for path in by_name.values())
     if total > _MAX_MB << 20:
         raise UsageError(
             f"{folder} has {total >> 20} MB, but a release may have at most {_MAX_MB}",
             hint=f"list files that the app does not need in {ignored.FILE}",
         )
-    return found
+    return by_name
 
 
 def everything(folder: Path) -> dict[str, Path]:
@@ -58,9 +58,9 @@ def _files(
             yield name, path
 
 
-def copy(found: Mapping[str, Path], to: Path) -> None:
+def copy(by_name: Mapping[str, Path], to: Path) -> None:
     """Copy files into an empty folder, in which the app is then built."""
-    for name, path in found.items():
+    for name, path in by_name.items():
         (to / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, to / name, follow_symlinks=False)
 
@@ -70,9 +70,9 @@ def mode(path: Path) -> int:
     return 0o755 if path.stat().st_mode & 0o100 else 0o644
 
 
-def add(archive: tarfile.TarFile, below: str, found: Mapping[str, Path]) -> None:
+def add(archive: tarfile.TarFile, below: str, by_name: Mapping[str, Path]) -> None:
     """Add files to a tar, below a folder."""
-    for name, path in found.items():
+    for name, path in by_name.items():
         member = tarfile.TarInfo(f"{below}/{name}")
         if path.is_symlink():
             member.type, member.linkname = tarfile.SYMTYPE, str(path.readlink())

@@ -62,13 +62,13 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         self, names: Sequence[Group] = (), ex_tags: Mapping[str, str] | None = None
     ) -> list[AutoScaleGroup]:
         """All groups, the named ones, or those with every tag of `ex_tags`."""
-        found = self._invoke(
+        answer = self._invoke(
             "DescribeAutoScalingGroups",
             AutoScalingGroupNames=texts_of(names or ()),
             Filters=[{"Name": f"tag:{key}", "Values": [value]} for key, value in (ex_tags or {}).items()],
             MaxRecords=PAGE,
         )
-        return [read_group(each) for each in found.get("AutoScalingGroups") or []]
+        return [read_group(each) for each in answer.get("AutoScalingGroups") or []]
 
     def create_auto_scale_group(
         self,
@@ -134,13 +134,13 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_auto_scale_group_members(self, group: Group) -> list[AutoScaleMember]:
         """The instances of a group with their states."""
-        found = self.list_auto_scale_groups([group])
-        return list(found[0].members) if found else []
+        groups = self.list_auto_scale_groups([group])
+        return list(groups[0].members) if groups else []
 
     def ex_member(self, instance: str) -> tuple[str | None, AutoScaleMember | None]:
         """(name of its group, the group's view of the instance); (None, None) for an instance in no group."""
-        found = self._invoke("DescribeAutoScalingInstances", InstanceIds=[instance])
-        for each in found.get("AutoScalingInstances") or []:
+        answer = self._invoke("DescribeAutoScalingInstances", InstanceIds=[instance])
+        for each in answer.get("AutoScalingInstances") or []:
             return each["AutoScalingGroupName"], read_member(each)
         return None, None
 
@@ -200,9 +200,10 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_auto_scale_policies(self, group: Group) -> list[AutoScalePolicy]:
         """The policies of a group."""
-        found = self._invoke("DescribePolicies", AutoScalingGroupName=group)
+        answer = self._invoke("DescribePolicies", AutoScalingGroupName=group)
         return [
-            AutoScalePolicy(each["PolicyName"], each["PolicyType"], each) for each in found.get("ScalingPolicies") or []
+            AutoScalePolicy(each["PolicyName"], each["PolicyType"], each)
+            for each in answer.get("ScalingPolicies") or []
         ]
 
     def delete_auto_scale_policy(self, group: Group, name: str | AutoScalePolicy) -> None:
@@ -222,10 +223,10 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_list_scheduled_actions(self, group: Group | None = None) -> dict[tuple[str, str], ScheduledAction]:
         """(group, name) → action, of one group or of all."""
-        found = self._invoke("DescribeScheduledActions", AutoScalingGroupName=group)
+        answer = self._invoke("DescribeScheduledActions", AutoScalingGroupName=group)
         return {
             (each["AutoScalingGroupName"], each["ScheduledActionName"]): read_action(each)
-            for each in found.get("ScheduledUpdateGroupActions") or []
+            for each in answer.get("ScheduledUpdateGroupActions") or []
         }
 
     def ex_delete_scheduled_action(self, group: Group, name: str) -> None:
@@ -244,8 +245,8 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_list_hooks(self, group: Group) -> list[LifecycleHook]:
         """The hooks of a group."""
-        found = self._invoke("DescribeLifecycleHooks", AutoScalingGroupName=group)
-        return [read_hook(each) for each in found.get("LifecycleHooks") or []]
+        answer = self._invoke("DescribeLifecycleHooks", AutoScalingGroupName=group)
+        return [read_hook(each) for each in answer.get("LifecycleHooks") or []]
 
     def ex_delete_hook(self, group: Group, name: str) -> None:
         self._invoke("DeleteLifecycleHook", AutoScalingGroupName=group, LifecycleHookName=name)
@@ -272,8 +273,8 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_warm_pool(self, group: Group) -> tuple[dict[str, Any] | None, list[AutoScaleMember]]:
         """(the pool's configuration or None, its instances)."""
-        found = self._invoke("DescribeWarmPool", AutoScalingGroupName=group)
-        return found.get("WarmPoolConfiguration"), [read_member(each) for each in found.get("Instances") or []]
+        answer = self._invoke("DescribeWarmPool", AutoScalingGroupName=group)
+        return answer.get("WarmPoolConfiguration"), [read_member(each) for each in answer.get("Instances") or []]
 
     def ex_delete_warm_pool(self, group: Group, force: bool = False) -> None:
         self._invoke("DeleteWarmPool", AutoScalingGroupName=group, ForceDelete=force)
@@ -289,8 +290,8 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_list_refreshes(self, group: Group) -> list[dict[str, Any]]:
         """Instance refreshes, the latest first: InstanceRefreshId, Status, PercentageComplete, StatusReason."""
-        found = self._invoke("DescribeInstanceRefreshes", AutoScalingGroupName=group)
-        return list(found.get("InstanceRefreshes") or [])
+        answer = self._invoke("DescribeInstanceRefreshes", AutoScalingGroupName=group)
+        return list(answer.get("InstanceRefreshes") or [])
 
     def ex_cancel_refresh(self, group: Group) -> None:
         self._invoke("CancelInstanceRefresh", AutoScalingGroupName=group)

@@ -48,8 +48,8 @@ class AlarmsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def find_alarm(self, name: str) -> dict[str, Any] | None:
         """The alarm as AWS describes it; None if there is none of this name."""
-        found = self.connection.invoke("DescribeAlarms", AlarmNames=[name], AlarmTypes=["MetricAlarm"])
-        return next(iter(found.get("MetricAlarms") or []), None)
+        answer = self.connection.invoke("DescribeAlarms", AlarmNames=[name], AlarmTypes=["MetricAlarm"])
+        return next(iter(answer.get("MetricAlarms") or []), None)
 
     def delete_alarm(self, name: str) -> None:
         self.connection.invoke("DeleteAlarms", AlarmNames=[name])

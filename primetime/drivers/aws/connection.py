@@ -199,8 +199,8 @@ class AwsConnection(_LibcloudConnection):  # type: ignore[misc]
 
 
 def _result(action: str, answer: Any) -> Any:
-    found = query_protocol.plain(answer.object) if len(answer.object) else {}
-    return (found.get(f"{action}Result", found) or {}) if isinstance(found, dict) else {}
+    content = query_protocol.plain(answer.object) if len(answer.object) else {}
+    return (content.get(f"{action}Result", content) or {}) if isinstance(content, dict) else {}
 
 
 def _reads(asked: Mapping[str, Any]) -> bool:
@@ -278,8 +278,8 @@ class AwsDriver:
         """This thread's connection. Connections store the state of a call, so threads cannot share them."""
         if not hasattr(self._connections, "mine"):
             self.connection = copy.copy(self._pattern)
-        mine: AwsConnection = self._connections.mine
-        return mine
+        of_thread: AwsConnection = self._connections.mine
+        return of_thread
 
     @connection.setter
     def connection(self, value: AwsConnection) -> None:

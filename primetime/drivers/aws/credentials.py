@@ -263,10 +263,14 @@ def from_role(metadata: Metadata) -> Credentials:
         role = (metadata.get(path) or "").partition("\n")[0].strip()
         if not role:
             raise NoRole("this instance has no role", hint="attach an instance profile")
-        found = json.loads(metadata.get(path + role) or "")
-        expires = datetime.fromisoformat(found["Expiration"].replace("Z", "+00:00")).timestamp()
+        document = json.loads(metadata.get(path + role) or "")
+        expires = datetime.fromisoformat(document["Expiration"].replace("Z", "+00:00")).timestamp()
         return Credentials(
-            found["AccessKeyId"], found["SecretAccessKey"], found["Token"], expires, f"this instance's role {role}"
+            document["AccessKeyId"],
+            document["SecretAccessKey"],
+            document["Token"],
+            expires,
+            f"this instance's role {role}",
         )
     except NoMetadata as error:
         raise NoRole(error.message, error.hint) from error

@@ -59,17 +59,17 @@ class Volumes:
         filters = {f"tag:{key}": value for key, value in tags.items()}
         if zone:
             filters["availability-zone"] = zone
-        found = self._connection.invoke(
+        answer = self._connection.invoke(
             "DescribeVolumes", Filter=[{"Name": name, "Value": [value]} for name, value in filters.items()]
         )
-        return [_volume(each) for each in found.get("volumeSet") or []]
+        return [_volume(each) for each in answer.get("volumeSet") or []]
 
     def get_volume(self, volume: str) -> Volume:
         """The volume with this id. PrimetimeError if AWS does not list it."""
-        found = self._connection.invoke("DescribeVolumes", VolumeId=[volume]).get("volumeSet")
-        if not found:
+        volumes = self._connection.invoke("DescribeVolumes", VolumeId=[volume]).get("volumeSet")
+        if not volumes:
             raise PrimetimeError(f"AWS does not list the volume {volume}", hint="run the command again in a minute")
-        return _volume(found[0])
+        return _volume(volumes[0])
 
     def attach_volume(self, volume: str, instance: str, device: str) -> None:
         """Attach a volume. InUse if it is attached to another instance."""

@@ -140,15 +140,15 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
 
     def ex_list_launch_templates(self, filters: Mapping[str, str] | None = None) -> list[LaunchTemplate]:
         """Launch templates that match EC2's filters (`tag:Name`)."""
-        found = self.connection.invoke("DescribeLaunchTemplates", Filter=ec2_filters(filters))
-        return [_template(each) for each in found.get("launchTemplates") or []]
+        answer = self.connection.invoke("DescribeLaunchTemplates", Filter=ec2_filters(filters))
+        return [_template(each) for each in answer.get("launchTemplates") or []]
 
     def ex_get_launch_template_data(self, template: LaunchTemplate, version: str = "$Latest") -> dict[str, Any]:
         """The data of a version in plain values, named as in EC2's answer."""
-        found = self.connection.invoke(
+        answer = self.connection.invoke(
             "DescribeLaunchTemplateVersions", LaunchTemplateId=template.id, LaunchTemplateVersion=[version]
         )
-        data: dict[str, Any] = found["launchTemplateVersionSet"][0]["launchTemplateData"] or {}
+        data: dict[str, Any] = answer["launchTemplateVersionSet"][0]["launchTemplateData"] or {}
         return data
 
     def ex_delete_launch_template(self, template: LaunchTemplate) -> bool:

@@ -109,14 +109,14 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_machine_roles(self, path: str) -> list[MachineRole]:
         """Roles under a path."""
-        found = self.connection.invoke("ListRoles", PathPrefix=path).get("Roles") or []
+        roles = self.connection.invoke("ListRoles", PathPrefix=path).get("Roles") or []
         return [
             MachineRole(
                 each["RoleName"],
                 each.get("Description") or "",
                 principals(json.loads(unquote(each["AssumeRolePolicyDocument"]))),
             )
-            for each in found
+            for each in roles
         ]
 
     def list_profile_roles(self, path: str) -> dict[str, str]:
@@ -126,8 +126,8 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def machine_role_policy(self, name: str) -> dict[str, Any]:
         """The policy of a machine's role."""
-        found = self.connection.invoke("GetRolePolicy", RoleName=name, PolicyName=POLICY)
-        document: dict[str, Any] = json.loads(unquote(found["PolicyDocument"]))
+        answer = self.connection.invoke("GetRolePolicy", RoleName=name, PolicyName=POLICY)
+        document: dict[str, Any] = json.loads(unquote(answer["PolicyDocument"]))
         return document
 
     def permissions_boundary(self, role: str) -> str | None:
@@ -149,14 +149,14 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         """The `actions` that `caller` (the ARN of a user or role) may not perform on `resources`."""
         if ":assumed-role/" in caller:  # the ARN of its role includes a path, which only IAM knows
             caller = str(self.connection.invoke("GetRole", RoleName=caller.split("/")[1])["Role"]["Arn"])
-        found = self.connection.invoke(
+        answer = self.connection.invoke(
             "SimulatePrincipalPolicy",
             PolicySourceArn=caller,
             ActionNames=actions,
             ResourceArns=resources,
             ContextEntries=context,
         )
-        every = found.get("EvaluationResults") or []
+        every = answer.get("EvaluationResults") or []
         return [each["EvalActionName"] for each in every if each["EvalDecision"] != "allowed"]
 
     def make_machine_role(

@@ -61,16 +61,16 @@ class StreamsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_shards(self, stream: str) -> dict[str, Shard]:
         """Every shard that still has records, by its name."""
-        found, token = dict[str, Shard](), None
+        shards, token = dict[str, Shard](), None
         while True:
             asked = {"NextToken": token} if token else {"StreamName": stream}
             page = self._invoke("ListShards", **asked)
             for each in page["Shards"]:
                 parents = (each.get("ParentShardId"), each.get("AdjacentParentShardId"))
                 end = each["SequenceNumberRange"].get("EndingSequenceNumber")
-                found[each["ShardId"]] = Shard(tuple(filter(None, parents)), "" if end is None else str(end))
+                shards[each["ShardId"]] = Shard(tuple(filter(None, parents)), "" if end is None else str(end))
             if not (token := page.get("NextToken")):
-                return found
+                return shards
 
     def iterator(self, stream: str, shard: str, after: str = "") -> str:
         """An iterator after a sequence number of a shard, or at its oldest record."""

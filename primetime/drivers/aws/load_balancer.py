@@ -84,8 +84,8 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_balancers(self) -> list[NetworkBalancer]:
         """Network load balancers only."""
-        found = self._invoke("DescribeLoadBalancers")
-        return [_balancer(each) for each in found.get("LoadBalancers") or [] if each["Type"] == "network"]
+        answer = self._invoke("DescribeLoadBalancers")
+        return [_balancer(each) for each in answer.get("LoadBalancers") or [] if each["Type"] == "network"]
 
     def create_balancer(
         self, name: str, subnets: Sequence[str], internal: bool = False, tags: Mapping[str, str] | None = None
@@ -113,13 +113,13 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_is_spread_over_zones(self, balancer: str | NetworkBalancer) -> bool:
         """Whether each zone's address distributes connections to the targets of all zones."""
-        found = self._invoke("DescribeLoadBalancerAttributes", LoadBalancerArn=balancer)
-        attributes = {each["Key"]: each["Value"] for each in found.get("Attributes") or []}
+        answer = self._invoke("DescribeLoadBalancerAttributes", LoadBalancerArn=balancer)
+        attributes = {each["Key"]: each["Value"] for each in answer.get("Attributes") or []}
         return attributes.get("load_balancing.cross_zone.enabled") == "true"
 
     def ex_list_target_groups(self) -> list[TargetGroup]:
-        found = self._invoke("DescribeTargetGroups")
-        return [_target_group(each) for each in found.get("TargetGroups") or []]
+        answer = self._invoke("DescribeTargetGroups")
+        return [_target_group(each) for each in answer.get("TargetGroups") or []]
 
     def ex_create_target_group(
         self,
@@ -172,8 +172,8 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         return {row["Key"]: row["Value"] for row in answer.get("Attributes") or []}
 
     def ex_list_listeners(self, balancer: str | NetworkBalancer) -> list[Listener]:
-        found = self._invoke("DescribeListeners", LoadBalancerArn=balancer)
-        return [_listener(each) for each in found.get("Listeners") or []]
+        answer = self._invoke("DescribeListeners", LoadBalancerArn=balancer)
+        return [_listener(each) for each in answer.get("Listeners") or []]
 
     def ex_create_listener(
         self,
@@ -208,10 +208,10 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_reservation(self, balancer: str) -> Reservation:
         """The reservation of the balancer with this ARN, which has no units if none was requested."""
-        found = self._invoke("DescribeCapacityReservation", LoadBalancerArn=balancer)
-        requested = found.get("MinimumLoadBalancerCapacity") or {}
+        answer = self._invoke("DescribeCapacityReservation", LoadBalancerArn=balancer)
+        requested = answer.get("MinimumLoadBalancerCapacity") or {}
         states = {}
-        for part in found.get("CapacityReservationState") or []:
+        for part in answer.get("CapacityReservationState") or []:
             zone = part.get("AvailabilityZone")
             state = (part.get("State") or {}).get("Code")
             if zone and state:  # AWS's interface requires neither
@@ -220,9 +220,9 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_target_health(self, target_group: str | TargetGroup) -> dict[str, str]:
         """Instance → healthy, unhealthy, initial, draining, unused."""
-        found = self._invoke("DescribeTargetHealth", TargetGroupArn=target_group)
+        answer = self._invoke("DescribeTargetHealth", TargetGroupArn=target_group)
         return {
-            each["Target"]["Id"]: each["TargetHealth"]["State"] for each in found.get("TargetHealthDescriptions") or []
+            each["Target"]["Id"]: each["TargetHealth"]["State"] for each in answer.get("TargetHealthDescriptions") or []
         }
 
     def ex_deregister(self, target_group: str | TargetGroup, targets: Sequence[str]) -> None:
@@ -237,10 +237,10 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_tags(self, resources: Sequence[str]) -> dict[str, dict[str, str]]:
         """ARN → tags of the existing resources. AWS accepts 20 at a time, and refuses all if one is missing."""
-        found: dict[str, dict[str, str]] = {}
+        tags_by_arn: dict[str, dict[str, str]] = {}
         for first in range(0, len(resources), 20):
-            found |= self._tags(texts_of(resources)[first : first + 20])
-        return found
+            tags_by_arn |= self._tags(texts_of(resources)[first : first + 20])
+        return tags_by_arn
 
     def _tags(self, resources: Sequence[str]) -> dict[str, dict[str, str]]:
         try:

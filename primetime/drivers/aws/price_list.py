@@ -36,9 +36,9 @@ class PriceListDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         for page in self.connection.pages("GetProducts", ServiceCode=service_code, Filters=filters):
             for text in page.get("PriceList") or []:
                 product = json.loads(text)
-                found = _on_demand(product)
-                if found and product["product"]["attributes"].get("usagetype", "").endswith(usage):
-                    return found
+                on_demand = _on_demand(product)
+                if on_demand and product["product"]["attributes"].get("usagetype", "").endswith(usage):
+                    return on_demand
         return None
 
 

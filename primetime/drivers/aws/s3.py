@@ -180,8 +180,8 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
             made: Container = super().create_container(container_name)
             return made
         except AlreadyExists as error:
-            mine = error.code == "BucketAlreadyOwnedByYou"
-            kind: Any = ContainerAlreadyExistsError if mine else InvalidContainerNameError
+            is_own = error.code == "BucketAlreadyOwnedByYou"
+            kind: Any = ContainerAlreadyExistsError if is_own else InvalidContainerNameError
             raise kind(str(error), self, container_name) from error
 
     def delete_container(self, container: Container) -> bool:

@@ -23,5 +23,5 @@ class QuotasDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def quota(self, service_code: str, code: str) -> float:
         """The account's limit. NotThere if AWS has no such quota."""
-        found = self.connection.invoke("GetServiceQuota", ServiceCode=service_code, QuotaCode=code)
-        return float(found["Quota"]["Value"])
+        answer = self.connection.invoke("GetServiceQuota", ServiceCode=service_code, QuotaCode=code)
+        return float(answer["Quota"]["Value"])

@@ -75,8 +75,8 @@ class QueuesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def attributes(self, url: str) -> dict[str, str]:
         """All attributes of a queue, named as in SQS."""
-        found = self.connection.invoke("GetQueueAttributes", QueueUrl=url, AttributeNames=["All"])
-        return dict(found.get("Attributes") or {})
+        answer = self.connection.invoke("GetQueueAttributes", QueueUrl=url, AttributeNames=["All"])
+        return dict(answer.get("Attributes") or {})
 
     def tags(self, url: str) -> dict[str, str]:
         return dict(self.connection.invoke("ListQueueTags", QueueUrl=url).get("Tags") or {})

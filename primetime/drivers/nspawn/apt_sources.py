@@ -47,18 +47,18 @@ def machine_sources(release: str) -> list[str]:
         if not mirror.startswith(_SCHEMES) or len(mirror.split()) > 1:
             raise UsageError(f"{MIRROR_VARIABLE} is not a URL", hint="set it to one like http://mirror.example/debian")
         return for_release([Source(mirror, release, ("main",), "")], release, release)
-    found: list[Source] = []
+    sources: list[Source] = []
     for path in (APT_FOLDER / "sources.list", *sorted((APT_FOLDER / "sources.list.d").glob("*.list"))):
         if path.exists():
-            found += parse_one_line(path.read_text())
+            sources += parse_one_line(path.read_text())
     for path in sorted((APT_FOLDER / "sources.list.d").glob("*.sources")):
-        found += parse_deb822(path.read_text())
-    found = [_from_mirror_list(source) for source in found]
+        sources += parse_deb822(path.read_text())
+    sources = [_from_mirror_list(source) for source in sources]
     system = platform.freedesktop_os_release()
     if system.get("ID") == "debian":
-        return for_release(found, system.get("VERSION_CODENAME", ""), release)
+        return for_release(sources, system.get("VERSION_CODENAME", ""), release)
     # On other systems, a source without a keyring is their own, whatever its suite is called.
-    return for_release([source for source in found if source.signed_by], release, release)
+    return for_release([source for source in sources if source.signed_by], release, release)
 
 
 def _from_mirror_list(source: Source) -> Source:
@@ -73,11 +73,11 @@ def _from_mirror_list(source: Source) -> Source:
 def parse_one_line(text: str) -> Iterator[Source]:
     """The `deb` lines of a sources.list."""
     for line in text.splitlines():
-        found = _ONE_LINE.fullmatch(line.partition("#")[0].strip())
-        if found:
-            options = dict(option.partition("=")[::2] for option in (found["options"] or "").split())
-            components = tuple(found["components"].split())
-            yield Source(found["uri"], found["suite"], components, options.get("signed-by", ""))
+        match = _ONE_LINE.fullmatch(line.partition("#")[0].strip())
+        if match:
+            options = dict(option.partition("=")[::2] for option in (match["options"] or "").split())
+            components = tuple(match["components"].split())
+            yield Source(match["uri"], match["suite"], components, options.get("signed-by", ""))
 
 
 def parse_deb822(text: str) -> Iterator[Source]:

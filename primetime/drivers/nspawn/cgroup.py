@@ -51,8 +51,8 @@ def parse_mounts(mountinfo: str) -> Iterator[Hierarchy]:
         root = Path(mount.split()[4])
         if kind == "cgroup2":
             yield Hierarchy(root, frozenset())
-        elif kind == "cgroup" and (found := _V1_REQUIRED.intersection(options.split(","))):
-            yield Hierarchy(root, frozenset(found))
+        elif kind == "cgroup" and (required := _V1_REQUIRED.intersection(options.split(","))):
+            yield Hierarchy(root, frozenset(required))
 
 
 def make(group: str, memory_mb: int = 0, cpus: float | None = None, cpu_weight: int = DEFAULT_WEIGHT) -> list[Path]:
@@ -191,13 +191,13 @@ def cpu_s(group: str) -> float:
 
 def processes(group: str) -> set[int]:
     """The processes in `group` and below it."""
-    found: set[int] = set()
+    pids: set[int] = set()
     for folder in folders(group):
         for place, _, _ in os.walk(folder):  # rglob fails if a group disappears meanwhile
             with contextlib.suppress(OSError):  # it disappeared, or cannot be read (v2, threaded)
-                found.update(int(pid) for pid in Path(place, "cgroup.procs").read_text().split())
-    found.discard(0)
-    return found
+                pids.update(int(pid) for pid in Path(place, "cgroup.procs").read_text().split())
+    pids.discard(0)
+    return pids
 
 
 def belongs(pid: int, group: str) -> bool:
@@ -215,12 +215,12 @@ def kill(group: str) -> None:
     for folder in folders(group):
         with contextlib.suppress(OSError):  # only cgroup v2 has this file, which also catches processes that fork
             (folder / "cgroup.kill").write_text("1")
-    while left := processes(group):
-        for pid in left:
+    while survivors := processes(group):
+        for pid in survivors:
             signal_member(pid, group, signal.SIGKILL)
         if time.monotonic() > deadline:
             raise PrimetimeError(
-                f"{group}: processes {sorted(left)} survive SIGKILL",
+                f"{group}: processes {sorted(survivors)} survive SIGKILL",
                 hint="see /proc/PID/stack, then run the command again",
             )
         time.sleep(0.01)
@@ -254,8 +254,8 @@ def signal_member(pid: int, group: str, number: signal.Signals) -> None:
 def remove(group: str) -> None:
     """Remove `group` and the groups below it. Its processes must have ended."""
     deadline = waiting.deadline(KILL_TIMEOUT_S)
-    while left := folders(group):
-        for folder in left:
+    while remaining := folders(group):
+        for folder in remaining:
             for place, _, _ in os.walk(folder, topdown=False):
                 with contextlib.suppress(OSError):
                     Path(place).rmdir()
@@ -263,6 +263,6 @@ def remove(group: str) -> None:
             return
         if time.monotonic() > deadline:
             raise PrimetimeError(
-                f"{left[0]} cannot be removed", hint=f"see {left[0]}/cgroup.procs, then run the command again"
+                f"{remaining[0]} cannot be removed", hint=f"see {remaining[0]}/cgroup.procs, then run the command again"
             )
         time.sleep(0.01)  # a group stays busy for a moment after its last process

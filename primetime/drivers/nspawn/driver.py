@@ -315,12 +315,12 @@ class NspawnNodeDriver(SnapshotMixin, LockMixin, TopologyDriver):
             if not (self._made and network.bridge_exists(self._network)):
                 network.ensure(self._network, self._cidr)
                 self._made = True
-        found = self.ex_network()
-        if found is None:
+        created = self.ex_network()
+        if created is None:
             raise PrimetimeError(
                 f"another command has just removed the network of {self._network.name}", hint="run the command again"
             )
-        return found
+        return created
 
     def ex_repair_network(self) -> None:
         """Restore missing parts of the network, if it exists. PrimetimeError if a firewall would cut its hosts off.

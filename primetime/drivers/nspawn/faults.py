@@ -125,9 +125,9 @@ def forget(network: Network, node: str) -> None:
     faults = active(network)
     gone = touching(faults, node)
     if gone:
-        left = [fault for fault in faults if fault not in gone]
-        _write(network, left)
-        _apply(network, left)
+        remaining = [fault for fault in faults if fault not in gone]
+        _write(network, remaining)
+        _apply(network, remaining)
 
 
 def _file(network: Network) -> Path:

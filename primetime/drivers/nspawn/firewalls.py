@@ -75,8 +75,8 @@ def foreign_chains() -> list[dict[str, Any]]:
 
 def nat_tables() -> set[str]:
     """Other programs' tables that translate addresses."""
-    found = {f"{chain['family']} {chain['table']}" for chain in foreign_chains() if chain["type"] == "nat"}
-    return found | ({"iptables-legacy nat"} if "nat" in _legacy_tables() else set())
+    tables = {f"{chain['family']} {chain['table']}" for chain in foreign_chains() if chain["type"] == "nat"}
+    return tables | ({"iptables-legacy nat"} if "nat" in _legacy_tables() else set())
 
 
 def fix(chains: list[dict[str, Any]], hooks: set[str]) -> str:
@@ -103,12 +103,12 @@ def _rules(network: Network) -> list[list[str]]:
 
 def _iptables() -> list[str]:
     """The variants of iptables whose filter table is in use. Calling another one would create its table."""
-    found = []
+    programs = []
     if commands.has("iptables-nft") and any((c["family"], c["table"]) == ("ip", "filter") for c in foreign_chains()):
-        found.append("iptables-nft")
+        programs.append("iptables-nft")
     if commands.has("iptables-legacy") and "filter" in _legacy_tables():
-        found.append("iptables-legacy")
-    return found
+        programs.append("iptables-legacy")
+    return programs
 
 
 def _legacy_tables() -> list[str]:

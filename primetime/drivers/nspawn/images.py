@@ -49,12 +49,12 @@ class Image:
 
 def built(release: str, recipe: Recipe | None = None) -> list[Image]:
     """Images of a release in the cache, newest first; with `recipe` only those of this recipe."""
-    found = []
+    images = []
     for path in _images_folder().glob(f"{release}-{recipe.digest if recipe else '*'}-*/image.json"):
         record = files.read_json(path)
         if record and (path.parent / "root").is_dir():
-            found.append(Image(path.parent, release, float(str(record["built_s"])), int(str(record["bytes"]))))
-    return sorted(found, key=lambda image: image.built_s, reverse=True)
+            images.append(Image(path.parent, release, float(str(record["built_s"])), int(str(record["bytes"]))))
+    return sorted(images, key=lambda image: image.built_s, reverse=True)
 
 
 def ensure(release: str, progress: Progress | None = None) -> Image:
@@ -63,11 +63,11 @@ def ensure(release: str, progress: Progress | None = None) -> Image:
     if release not in RELEASES:
         raise UsageError(f"There is no image {release}", hint=f"choose {' or '.join(RELEASES)}")
     recipe = Recipe.of(release)
-    if found := _current(release, recipe):
-        return found
+    if current := _current(release, recipe):
+        return current
     with file_lock.locked(_images_folder() / f"{release}.lock", f"building {release}", BUILD_TIMEOUT_S) as fd:
-        if found := _current(release, recipe):  # another process built it meanwhile
-            return found
+        if current := _current(release, recipe):  # another process built it meanwhile
+            return current
         older = built(release, recipe) or _equivalent(release, recipe)
         try:
             if older and recipe.sources and not apt_sources.is_mirror_reachable(recipe.sources):

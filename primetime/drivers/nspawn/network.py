@@ -178,8 +178,8 @@ IPv6AcceptRA=no
 
 def _of_others(network: Network) -> list[IPv4Network]:
     """The addresses of our other networks, including those that are not up."""
-    found = (Network(name).cidr() for name in state.recorded() if name != network.name)
-    return [cidr for cidr in found if cidr is not None]
+    subnets = (Network(name).cidr() for name in state.recorded() if name != network.name)
+    return [cidr for cidr in subnets if cidr is not None]
 
 
 def _in_use(without: str) -> list[IPv4Network]:

@@ -141,9 +141,9 @@ def _digest(root: Path) -> str:
     for folder, folders, names in os.walk(root):
         for name in (*folders, *names):
             path = os.path.join(folder, name)  # noqa: PTH118
-            found = os.lstat(path)
-            size = 0 if stat.S_ISDIR(found.st_mode) else found.st_size
-            lines.append(f"{path.removeprefix(str(root))} {found.st_mode} {size} {found.st_mtime_ns}")
+            status = os.lstat(path)
+            size = 0 if stat.S_ISDIR(status.st_mode) else status.st_size
+            lines.append(f"{path.removeprefix(str(root))} {status.st_mode} {size} {status.st_mtime_ns}")
     return hashlib.sha256("\n".join(sorted(lines)).encode(errors="surrogateescape")).hexdigest()
 
 

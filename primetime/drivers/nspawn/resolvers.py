@@ -21,14 +21,14 @@ FILES = (
 
 def nameservers(resolv_conf: str) -> list[IPv4Address]:
     """The IPv4 resolvers in a resolv.conf that hosts can reach, so none on this machine's loopback."""
-    found = []
+    servers = []
     for line in resolv_conf.splitlines():
         with contextlib.suppress(ValueError, IndexError):
             keyword, address = line.split()[:2]
             server = ip_address(address)
             if keyword == "nameserver" and isinstance(server, IPv4Address) and not server.is_loopback:
-                found.append(server)
-    return found
+                servers.append(server)
+    return servers
 
 
 def host_resolv_conf() -> str:
@@ -36,9 +36,9 @@ def host_resolv_conf() -> str:
     for path in FILES:
         with contextlib.suppress(OSError):
             text = path.read_text()
-            if found := nameservers(text):
+            if servers := nameservers(text):
                 search = [line for line in text.splitlines() if line.startswith(("search ", "options "))]
-                return "\n".join([*(f"nameserver {server}" for server in found), *search]) + "\n"
+                return "\n".join([*(f"nameserver {server}" for server in servers), *search]) + "\n"
     return "# the controlling machine has no resolver that a host could reach\n"
 
 

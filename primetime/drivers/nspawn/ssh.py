@@ -58,8 +58,8 @@ def write_files(network: Network, hosts: Sequence[ssh_config.Host]) -> None:
 
 def _host_key(network: Network, record: NodeRecord) -> str:
     public = (upper / f"{HOST_KEY}.pub" for upper in network.uppers(record))
-    found = next((path for path in public if path.is_file()), None)
-    return ssh_config.host_key(found.read_text()) if found else ""
+    key_file = next((path for path in public if path.is_file()), None)
+    return ssh_config.host_key(key_file.read_text()) if key_file else ""
 
 
 def close_login(network: Network, name: str) -> None:

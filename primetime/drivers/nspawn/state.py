@@ -167,12 +167,12 @@ class Network:
 
     def records(self) -> list[NodeRecord]:
         """All complete nodes, sorted by name."""
-        found = []
+        records = []
         for path in sorted(self.nodes.glob("[!.]*/node.json")):
             record = read_json(path)
             if record:
-                found.append(NodeRecord(**record))
-        return found
+                records.append(NodeRecord(**record))
+        return records
 
     def record(self, name: str) -> NodeRecord:
         """One node. NodeNotFound if there is none of this name."""

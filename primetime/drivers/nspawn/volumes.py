@@ -26,13 +26,13 @@ def folder_of(network: Network) -> Path:
 
 def retain_spool(network: Network, record: NodeRecord) -> None:
     """Save the segments in a stopped host's spool before its folder is deleted."""
-    found: dict[str, Path | None] = {}
+    by_name: dict[str, Path | None] = {}
     for upper in network.uppers(record):
         spool = upper / SPOOL
         for path in spool.iterdir() if spool.is_dir() else ():
-            found.setdefault(path.name, None if stat.S_ISCHR(path.lstat().st_mode) else path)
-    suffixes = SEGMENTS + NUMBERS if found.get(UNDRAINED) else SEGMENTS
-    kept = [path for path in found.values() if path and path.suffix in suffixes]
+            by_name.setdefault(path.name, None if stat.S_ISCHR(path.lstat().st_mode) else path)
+    suffixes = SEGMENTS + NUMBERS if by_name.get(UNDRAINED) else SEGMENTS
+    kept = [path for path in by_name.values() if path and path.suffix in suffixes]
     if not kept:
         return
     volume = folder_of(network) / f"{record.name}.{time.time_ns() // 1_000_000}"

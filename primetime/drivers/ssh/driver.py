@@ -61,13 +61,13 @@ class SshNodeDriver(TopologyDriver):
 
     def start_node(self, node: Node) -> bool:
         """True for a server that runs. PrimetimeError for one that does not answer."""
-        [found] = self._site.survey([node.extra["found"].server])
-        if found.state == OURS:
+        [reached] = self._site.survey([node.extra["found"].server])
+        if reached.state == OURS:
             return True
-        if found.state != UNREACHABLE:
+        if reached.state != UNREACHABLE:
             raise NodeNotFound(f"{self.key} has no node {node.name}", hint="claim the server with create_node")
         raise PrimetimeError(
-            f"{found.server} {found.problem}, and provider ssh cannot start a server",
+            f"{reached.server} {reached.problem}, and provider ssh cannot start a server",
             hint="start it, and check its ssh login",
         )
 
@@ -82,7 +82,7 @@ class SshNodeDriver(TopologyDriver):
     def _lockable(self) -> list[ReachedServer]:
         return [each for each in self._site.survey() if each.state not in (FOREIGN, UNREACHABLE)]
 
-    def _node(self, found: ReachedServer) -> Node:
-        server, state = found.server, NodeState.RUNNING if found.state == OURS else NodeState.UNKNOWN
-        extra = {"address": server.address, "ssh_config": found.config, "found": found}
+    def _node(self, reached: ReachedServer) -> Node:
+        server, state = reached.server, NodeState.RUNNING if reached.state == OURS else NodeState.UNKNOWN
+        extra = {"address": server.address, "ssh_config": reached.config, "found": reached}
         return Node(server.name, server.name, state, [], [server.address], self, extra=extra)

@@ -70,8 +70,8 @@ def share(keepers: Sequence[ReachedServer]) -> None:
     in_parallel(lambda pair: pair[1] and pair[0].run(_in_sh(_APPEND), history.encode(pair[1])), lacking)
 
 
-def _text(found: ReachedServer) -> str:
-    return found.run(f"test ! -e {FILE} || cat {FILE}")
+def _text(reached: ReachedServer) -> str:
+    return reached.run(f"test ! -e {FILE} || cat {FILE}")
 
 
 def _in_sh(script: str) -> str:

@@ -47,9 +47,9 @@ def lock_servers(topology: str, servers: Sequence[ReachedServer], command: str) 
 
 
 @contextmanager
-def _holding(found: ReachedServer, holder: str) -> Iterator[subprocess.Popen[bytes]]:
+def _holding(reached: ReachedServer, holder: str) -> Iterator[subprocess.Popen[bytes]]:
     process = subprocess.Popen(
-        ssh.command(found.config, found.server.name, shlex.join(["bash", "--norc", "-c", _HOLD, holder])),
+        ssh.command(reached.config, reached.server.name, shlex.join(["bash", "--norc", "-c", _HOLD, holder])),
         bufsize=0,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

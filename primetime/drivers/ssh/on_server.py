@@ -81,13 +81,13 @@ class Release(deletion.Outcome):
     data: list[str]
 
 
-def conflict(found: dict[str, Any], topology: str, node: str) -> str:
+def conflict(existing: dict[str, Any], topology: str, node: str) -> str:
     """Why a server with this claim cannot be this node; empty if it can."""
-    if found["format"] > FORMAT:
+    if existing["format"] > FORMAT:
         return "was claimed by a newer primetime"
-    if found["topology"] != topology:
-        return f"{'has data of' if found['is_released'] else 'belongs to'} the topology {found['topology']}"
-    return "" if found["node"] == node else f"is {found['node']} of this topology"
+    if existing["topology"] != topology:
+        return f"{'has data of' if existing['is_released'] else 'belongs to'} the topology {existing['topology']}"
+    return "" if existing["node"] == node else f"is {existing['node']} of this topology"
 
 
 def with_block(hosts: str, lines: Iterable[str]) -> str:
@@ -99,17 +99,17 @@ def with_block(hosts: str, lines: Iterable[str]) -> str:
 
 def claim(topology: str, node: str) -> None:
     """Mark the server as a node of a topology, and note which packages it has."""
-    found = _own_claim(topology, node)
+    existing = _own_claim(topology, node)
     STATE.mkdir(mode=0o700, exist_ok=True)
-    if not found or found["is_released"]:
+    if not existing or existing["is_released"]:
         packages = apt.list_packages()
         clocks = apt.time_services(packages)
         first = Before(paths={}, data={}, units={}, sysctls={}, packages=[], clocks=[], added=[], users=[], groups=[])
-        before = _read("before") if found else first
+        before = _read("before") if existing else first
         removed = set(apt.list_packages(with_removed=True)).difference(packages, before["added"])
         _write("removed", {"packages": sorted(removed.union(_removed_by_owner()))})
         _write("before", before | {"packages": list(packages), "clocks": clocks})
-    logins = sorted({*found.get("logins", ()), *filter(None, [os.environ.get("SUDO_USER")])})
+    logins = sorted({*existing.get("logins", ()), *filter(None, [os.environ.get("SUDO_USER")])})
     _write("claim", {"format": FORMAT, "topology": topology, "node": node, "is_released": False, "logins": logins})
 
 
@@ -216,10 +216,10 @@ def _restore(before: Before, written: dict[str, str], data: dict[str, str], purg
 
 
 def _own_claim(topology: str, node: str) -> dict[str, Any]:
-    found = _read("claim") if (STATE / "claim").exists() else {}
-    if found and (problem := conflict(found, topology, node)):
+    existing = _read("claim") if (STATE / "claim").exists() else {}
+    if existing and (problem := conflict(existing, topology, node)):
         sys.exit(f"it {problem}")
-    return found
+    return existing
 
 
 def _keep_path(path: Path) -> OriginalPath:

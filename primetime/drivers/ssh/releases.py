@@ -24,13 +24,15 @@ cat >".$0"; echo "$1  .$0" | sha256sum --check --quiet; sync ".$0"; mv ".$0" "$0
 def store(site: Site, tars: Mapping[Path, str]) -> None:
     """Copy these files, given with their SHA-256, to the first claimed servers that answer, unless they have them."""
 
-    def upload(found: ReachedServer) -> None:
-        stored = _names(found)
+    def upload(reached: ReachedServer) -> None:
+        stored = _names(reached)
         for tar in (path for path in tars if path.name not in stored):
             script = shlex.join(["sh", "-ec", _STORE, tar.name, tars[tar]])
-            result = ssh.Host(found.config, found.server.name).attempt(script, TRANSFER_S, tar.read_bytes())
+            result = ssh.Host(reached.config, reached.server.name).attempt(script, TRANSFER_S, tar.read_bytes())
             if result.returncode:
-                raise PrimetimeError(f"{found.server} did not store release {tar.stem}: {reason(ssh.failure(result))}")
+                raise PrimetimeError(
+                    f"{reached.server} did not store release {tar.stem}: {reason(ssh.failure(result))}"
+                )
 
     in_parallel(upload, _own_servers(site)[:COPIES])
 
@@ -38,8 +40,8 @@ def store(site: Site, tars: Mapping[Path, str]) -> None:
 def fetch(site: Site, tar: Path, sha256: str) -> bool:
     """Download a release to `tar`. Returns whether a server that answers had an intact copy."""
     tar.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    for found in _own_servers(site):
-        host = ssh.Host(found.config, found.server.name)
+    for reached in _own_servers(site):
+        host = ssh.Host(reached.config, reached.server.name)
         try:
             content = host.attempt(shlex.join(["cat", f"{FOLDER}/{tar.name}"]), TRANSFER_S).stdout
         except ssh.TimedOut:
@@ -53,9 +55,9 @@ def fetch(site: Site, tar: Path, sha256: str) -> bool:
 def prune(site: Site, kept: Collection[str]) -> None:
     """Delete all releases whose files have other names than these."""
 
-    def delete(found: ReachedServer) -> None:
-        if old := _names(found).difference(kept):
-            found.run(f"cd {FOLDER} && rm -f -- {shlex.join(old)}")
+    def delete(reached: ReachedServer) -> None:
+        if old := _names(reached).difference(kept):
+            reached.run(f"cd {FOLDER} && rm -f -- {shlex.join(old)}")
 
     in_parallel(delete, _own_servers(site))
 
@@ -64,5 +66,5 @@ def _own_servers(site: Site) -> list[ReachedServer]:
     return [each for each in site.survey() if each.state == OURS]
 
 
-def _names(found: ReachedServer) -> set[str]:
-    return {name for name in found.run(f"test ! -d {FOLDER} || ls {FOLDER}").split() if name.endswith(".tar")}
+def _names(reached: ReachedServer) -> set[str]:
+    return {name for name in reached.run(f"test ! -d {FOLDER} || ls {FOLDER}").split() if name.endswith(".tar")}

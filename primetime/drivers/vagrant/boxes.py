@@ -123,7 +123,7 @@ def pack(scratch: Path, name: str) -> Path:
 def first_key() -> Path:
     """Vagrant's initial public key, which it replaces at a new machine's first boot."""
     listed = commands.run("dpkg", "-L", "vagrant").splitlines() if shutil.which("vagrant") else []
-    found = [Path(line) for line in listed if line.endswith("/keys/vagrant.pub")]
-    if not found:
+    keys = [Path(line) for line in listed if line.endswith("/keys/vagrant.pub")]
+    if not keys:
         raise PrimetimeError("vagrant's initial key is not on this machine", hint="run 'apt-get install -y vagrant'")
-    return found[0]
+    return keys[0]

@@ -47,7 +47,7 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
     `progress` gets the messages for users as they are printed.
     """
     require()
-    found: list[Row] = []
+    rows: list[Row] = []
     environment = project.environment() | {"VAGRANT_NO_COLOR": "1"}
     environment.pop("VAGRANT_LOG", None)  # with an empty one, vagrant cannot add a box
     command = dies_with_parent(["vagrant", "--machine-readable", *words])
@@ -66,11 +66,11 @@ def vagrant(project: Project, *words: str, progress: Progress | None = None) -> 
     ):
         for line in process.stdout or ():
             if row := machine_readable.parse(line.rstrip("\n")):
-                found.append(row)
+                rows.append(row)
                 if progress:
                     for text in machine_readable.progress(row):
                         progress(text)
         if process.wait() != 0:
             stderr.seek(0)
-            raise error_of(words, found, stderr.read())
-    return found
+            raise error_of(words, rows, stderr.read())
+    return rows

@@ -25,8 +25,8 @@ def folder() -> Path:
     """LXC's folder for containers."""
     settings = Path("/etc/lxc/lxc.conf")
     text = settings.read_text() if settings.exists() else ""
-    found = re.search(r"^\s*lxc\.lxcpath\s*=\s*(\S+)", text, re.MULTILINE)
-    return Path(found[1] if found else "/var/lib/lxc")
+    match = re.search(r"^\s*lxc\.lxcpath\s*=\s*(\S+)", text, re.MULTILINE)
+    return Path(match[1] if match else "/var/lib/lxc")
 
 
 def states(ids: Mapping[str, str]) -> dict[str, str]:
@@ -70,8 +70,8 @@ def is_linked(container: str) -> bool:
 def _info(container: str, key: str) -> str:
     """A value from lxc-info; empty if there is none."""
     output = commands.attempt("lxc-info", "--name", container).stdout
-    found = re.search(rf"^{key}:\s*(\S+)$", output, re.MULTILINE)
-    return found[1] if found else ""
+    match = re.search(rf"^{key}:\s*(\S+)$", output, re.MULTILINE)
+    return match[1] if match else ""
 
 
 def named(topology: str) -> list[str]:
@@ -103,11 +103,11 @@ def remove(container: str) -> None:
 
 def snapshots(container: str) -> dict[str, str]:
     """Our name of a snapshot → LXC's name."""
-    found = {}
+    by_name = {}
     for comment in sorted((folder() / container / "snaps").glob("*/comment")):
         with contextlib.suppress(OSError):
-            found[comment.read_text().strip()] = comment.parent.name
-    return found
+            by_name[comment.read_text().strip()] = comment.parent.name
+    return by_name
 
 
 def snapshot(container: str, name: str) -> None:
@@ -122,11 +122,11 @@ def snapshot(container: str, name: str) -> None:
 
 def restore(container: str, name: str) -> None:
     """Restore a stopped container's disk from a snapshot."""
-    found = snapshots(container)
-    if name not in found:
-        known = ", ".join(found) or "none"
+    by_name = snapshots(container)
+    if name not in by_name:
+        known = ", ".join(by_name) or "none"
         raise PrimetimeError(f"{container} has no snapshot {name}: its snapshots are {known}")
-    commands.run("lxc-snapshot", "--name", container, "--restore", found[name])
+    commands.run("lxc-snapshot", "--name", container, "--restore", by_name[name])
 
 
 def forget_snapshots(container: str) -> None:

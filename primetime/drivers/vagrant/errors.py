@@ -194,8 +194,8 @@ def _reasons(name: str, text: str = "") -> list[Reason]:
         return [Reason(kind, _REWORDED.get(text.strip(), text.strip()))]
     if not (parts := _PART.split(text)[1:]):  # vagrant has crashed, and adds its backtrace
         return [Reason("", re.sub(r"(?m)^\S+:\d+:in .*\n?", "", text).strip())]
-    found = zip(parts[::2], (part.strip() for part in parts[1::2]), strict=True)
-    return [Reason(_kind_of(message), _REWORDED.get(message, message), machine) for machine, message in found]
+    sections = zip(parts[::2], (part.strip() for part in parts[1::2]), strict=True)
+    return [Reason(_kind_of(message), _REWORDED.get(message, message), machine) for machine, message in sections]
 
 
 def _kind_of(text: str) -> str:
@@ -204,9 +204,9 @@ def _kind_of(text: str) -> str:
 
 def _by_hand(text: str) -> str:
     """A failed command as a user would type it, instead of vagrant's list of arguments and its hint."""
-    found = re.match(r"There was an error executing (\[.*?\])\n", text + "\n", re.DOTALL)
+    match = re.match(r"There was an error executing (\[.*?\])\n", text + "\n", re.DOTALL)
     try:
-        command = json.loads(found[1]) if found else None
+        command = json.loads(match[1]) if match else None
     except ValueError:
         command = None
     if not command:

@@ -33,10 +33,10 @@ def rows(text: str) -> list[Row]:
 
 def parse(line: str) -> Row | None:
     """The row in a line; None if the line is not a row."""
-    found = _LINE.fullmatch(line.rstrip("\r"))
-    if found is None:
+    match = _LINE.fullmatch(line.rstrip("\r"))
+    if match is None:
         return None
-    time_s, target, kind, rest = found.groups()
+    time_s, target, kind, rest = match.groups()
     fields = rest.split(",")[1:]
     return Row(int(time_s), _plain(target), kind, tuple(_plain(field) for field in fields))
 

@@ -66,8 +66,8 @@ class Project:
             "PRIMETIME_CACHE": str(cache()),
             MACHINES: json.dumps(asdict(replace(declared, machines=own)) | facts, default=str),
         }
-        theirs = {key: value for key, value in commands.environment().items() if key != "VAGRANT_VAGRANTFILE"}
-        return {**theirs, **ours, **({"VAGRANT_HOME": self.home} if self.home else {})}
+        inherited = {key: value for key, value in commands.environment().items() if key != "VAGRANT_VAGRANTFILE"}
+        return {**inherited, **ours, **({"VAGRANT_HOME": self.home} if self.home else {})}
 
     @property
     def _cidr(self) -> IPv4Network:

@@ -96,17 +96,17 @@ def inventory(
     """
     cloud = cloud_of(topology)
     services = services or aws(cloud.region)
-    found = [each for each in machines(services, topology, here or with_stopped) if here or not each.baking]
-    if not (found or here) and parking_record.read(services, topology):
+    instances = [each for each in machines(services, topology, here or with_stopped) if here or not each.baking]
+    if not (instances or here) and parking_record.read(services, topology):
         raise parking_record.ClusterParked(topology)
-    topology = without_lost_nodes(services, topology, found) if here else topology
-    _require_nodes(topology, found)
+    topology = without_lost_nodes(services, topology, instances) if here else topology
+    _require_nodes(topology, instances)
     disks = {group.name: group.disk_gb or 0 for group in cloud.groups}
     if needs_disks:
-        _require_disks(topology, found, disks)
-    is_inside = here or _is_inside(topology, cloud, found)
-    reached = {each.name: each.address if is_inside else each.public or each.address for each in found}
-    ssh = SshFiles("", "", "") if here else ec2_ssh.write_ssh_files(services, topology, found, reached)
+        _require_disks(topology, instances, disks)
+    is_inside = here or _is_inside(topology, cloud, instances)
+    reached = {each.name: each.address if is_inside else each.public or each.address for each in instances}
+    ssh = SshFiles("", "", "") if here else ec2_ssh.write_ssh_files(services, topology, instances, reached)
     located = {
         each.name: HostAccess(
             each.address,
@@ -123,12 +123,12 @@ def inventory(
             has_only_ssh=cloud.hardened,
             zone=each.zone,
         )
-        for each in found
+        for each in instances
     }
     scaling = {group.name: group for group in cloud.groups if group.scales}
     coming = tuple(_member_spec(group, name) for name, group in scaling.items())
-    members = frozenset(each.name for each in found if each.group in scaling)
-    live = replace(topology, nodes=tuple(_node_specs(topology, cloud, found)))
+    members = frozenset(each.name for each in instances if each.group in scaling)
+    live = replace(topology, nodes=tuple(_node_specs(topology, cloud, instances)))
     return Inventory(live, located, cloud.network, cloud.controllers, coming, members)
 
 
@@ -137,17 +137,17 @@ def survivors(topology: Topology, services: Aws, needs_disks: bool = True) -> In
     is_running = dict.fromkeys(stopped_nodes(services, topology), False)
     is_running |= {host.name: True for host in machines(services, topology) if not host.baking}
     existing = replace(topology, nodes=tuple(node for node in topology.nodes if node.name in is_running))
-    found = inventory(existing, services, with_stopped=True, needs_disks=needs_disks)
-    members = tuple(node for node in found.topology.nodes if node.name in found.members)
+    surviving = inventory(existing, services, with_stopped=True, needs_disks=needs_disks)
+    members = tuple(node for node in surviving.topology.nodes if node.name in surviving.members)
     every = replace(topology, nodes=(*topology.nodes, *members))
-    return replace(found, topology=every, down=hosts_down(topology, is_running))
+    return replace(surviving, topology=every, down=hosts_down(topology, is_running))
 
 
-def _node_specs(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> Iterator[NodeSpec]:
+def _node_specs(topology: Topology, cloud: Cloud, instances: Sequence[Machine]) -> Iterator[NodeSpec]:
     """The declared nodes in order, then the existing members of scaling groups."""
     yield from topology.nodes
     for group in cloud.groups:
-        for each in found:
+        for each in instances:
             if group.scales and each.group == group.name:
                 yield _member_spec(group, each.name)
 
@@ -156,9 +156,9 @@ def _member_spec(group: CloudGroup, name: str) -> NodeSpec:
     return NodeSpec(name, inventory_groups(list(group.roles)), group.memory_mb)
 
 
-def _require_nodes(topology: Topology, found: Iterable[Machine]) -> None:
-    missing = sorted({node.name for node in topology.nodes} - {each.name for each in found})
-    if not found:
+def _require_nodes(topology: Topology, instances: Iterable[Machine]) -> None:
+    missing = sorted({node.name for node in topology.nodes} - {each.name for each in instances})
+    if not instances:
         raise NoHostUp(topology)
     if missing:
         which = f"{', '.join(missing)} not running"
@@ -176,11 +176,11 @@ def _require_disks(topology: Topology, machines: Iterable[Machine], disks: Mappi
         )
 
 
-def _is_inside(topology: Topology, cloud: Cloud, found: Sequence[Machine]) -> bool:
+def _is_inside(topology: Topology, cloud: Cloud, instances: Sequence[Machine]) -> bool:
     """Whether this machine uses private addresses. With both private and public controllers, it tries them."""
     private = cloud.private_controllers
     if cloud.vpc:
         return True
     if cloud.access.kind != DIRECT or len(private) in (0, len(cloud.controllers)):
         return bool(private)
-    return ec2_ssh.is_any_reachable([machine.address for machine in found], ec2_ssh.ssh_port(topology))
+    return ec2_ssh.is_any_reachable([machine.address for machine in instances], ec2_ssh.ssh_port(topology))

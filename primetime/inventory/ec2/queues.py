@@ -83,16 +83,16 @@ def find(services: Services, topology: str, resources: Iterable[Resource]) -> It
 
 def status(services: Services, topology: Topology) -> dict[str, dict[str, int]]:
     """Queue → number of waiting messages, messages in progress, and dead letters; SQS's counts are approximate."""
-    found = {}
+    statuses = {}
     for queue in topology.app.queues if topology.app else ():
         aws_name = ec2_names.group(topology.name, queue.name)
         waiting, worked_on = _count_messages(services, aws_name)
-        found[queue.name] = {
+        statuses[queue.name] = {
             "waiting": waiting,
             "worked_on": worked_on,
             "dead_letters": _count_messages(services, ec2_names.dead_letters(aws_name))[0],
         }
-    return found
+    return statuses
 
 
 def _count_messages(services: Services, aws_name: str) -> tuple[int, int]:
@@ -132,7 +132,7 @@ def following(services: Services, group: AutoScaleGroup, name: str) -> Iterator[
     for policy in existing:
         yield "policy", f"{name}/{policy.name}", policy.name, policies.values(policy.kind, policy.extra), policy.extra
     aws_name = ec2_names.alarm(group.name, policies.BEGIN)
-    if found := services.alarms.find_alarm(aws_name):
-        values = {"queue": policies.queue_of(found.get("Metrics") or [])}
-        triggered = [policy.kind for policy in existing if policy.arn in (found.get("AlarmActions") or ())]
-        yield "alarm", f"{name}/{policies.BEGIN}", aws_name, values, {**found, "AlarmActions": triggered}
+    if alarm := services.alarms.find_alarm(aws_name):
+        values = {"queue": policies.queue_of(alarm.get("Metrics") or [])}
+        triggered = [policy.kind for policy in existing if policy.arn in (alarm.get("AlarmActions") or ())]
+        yield "alarm", f"{name}/{policies.BEGIN}", aws_name, values, {**alarm, "AlarmActions": triggered}

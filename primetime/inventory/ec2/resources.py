@@ -101,15 +101,15 @@ def find(services: Aws, topology: str) -> dict[Key, ExistingResource]:
     every += [_of_app(*each) for each in ec2_queues.find(services, topology, every)]
     every += _find_certificates(services, topology, every)
     names = {thing.id: thing.name for thing in every if thing.kind in _REFERRED}
-    found: dict[Key, ExistingResource] = {}
+    resources: dict[Key, ExistingResource] = {}
     used = Counter(thing.within for thing in every)
     for thing in sorted(every, key=lambda each: (-used[each.id], not each.within)):
         each = _with_names(thing, names)
-        if thing.key in found:
+        if thing.key in resources:
             holds = {"holds": used[thing.id] if thing.kind == "network" else 0}
             each = replace(each, kind=spare(thing.kind), name=thing.id, values=holds)
-        found[each.key] = each
-    return found
+        resources[each.key] = each
+    return resources
 
 
 def find_balancers(services: Aws, topology: str) -> list[ExistingResource]:

@@ -76,8 +76,8 @@ def write_ssh_files(
     write_text(key, key_pair(private_key(text), "")[0], mode=0o600)
     host_keys = in_parallel(lambda machine: _host_key(services, topology, machine), machines)
     hosts = [
-        Host(each.name, reached[each.name], found, proxy_command(topology, each, reached[each.name]))
-        for each, found in zip(machines, host_keys, strict=True)
+        Host(each.name, reached[each.name], host_key, proxy_command(topology, each, reached[each.name]))
+        for each, host_key in zip(machines, host_keys, strict=True)
     ]
     own = [f"IdentityFile {quoted_path(file)}" for file in own_keys.identity_files(topology)]
     write_config(config, known, key, hosts, own)
@@ -116,5 +116,5 @@ def is_any_reachable(addresses: Sequence[str], port: int) -> bool:
 
 
 def _host_key(services: Aws, topology: Topology, machine: Machine) -> str:
-    found = services.read(topology.name, ec2_names.host_key(machine.group, machine.id))
-    return host_key(found.decode()) if found else ""
+    published = services.read(topology.name, ec2_names.host_key(machine.group, machine.id))
+    return host_key(published.decode()) if published else ""

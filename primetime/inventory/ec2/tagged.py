@@ -43,8 +43,8 @@ class Tagged:
     remove: Callable[[Sequence[str]], object]
 
 
-def find_tagged(services: Aws, topology: str, found: Mapping[Key, ExistingResource]) -> list[Tagged]:
-    """The resources in `found`, and those that EC2 creates with them: members, volumes, interfaces, snapshots."""
+def find_tagged(services: Aws, topology: str, resources: Mapping[Key, ExistingResource]) -> list[Tagged]:
+    """The resources in `resources`, and those that EC2 creates with them: members, volumes, interfaces, snapshots."""
 
     def read(thing: ExistingResource) -> list[Tagged]:
         every: list[Tagged] = []
@@ -54,7 +54,7 @@ def find_tagged(services: Aws, topology: str, found: Mapping[Key, ExistingResour
 
     with ThreadPoolExecutor(8) as pool:
         ec2 = pool.map(lambda kind: list(_read_tags_of_ec2(services, topology, *kind)), _EC2)
-        others = pool.map(read, [thing for thing in found.values() if thing.kind in _READERS])
+        others = pool.map(read, [thing for thing in resources.values() if thing.kind in _READERS])
         return [each for part in (*ec2, *others) for each in part]
 
 

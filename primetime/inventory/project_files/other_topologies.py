@@ -46,8 +46,9 @@ class OtherTopologies:
         """Whether a file is another topology's version of one of `matches`, as keys/prod.pem is of keys/test.pem."""
         for other in self._names:
             endings = other.rpartition("-")[2], self._name.rpartition("-")[2]  # of tv-prod and tv-test
-            for theirs, ours in ((other, self._name), endings):
-                if theirs not in ("", ours) and theirs in name and name.replace(theirs, ours) in matches:
+            for other_part, own_part in ((other, self._name), endings):
+                has_other_part = other_part not in ("", own_part) and other_part in name
+                if has_other_part and name.replace(other_part, own_part) in matches:
                     return True
         return False
 
