@@ -10,6 +10,7 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from primetime.core import loops
+from primetime.core.allocator import keep_freed_memory
 from primetime.core.event import SALTS, rows_of_show
 from primetime.storage.hbase import Cell, Hbase
 from primetime.storage.hbase.key_values import KeyValues, in_puts
@@ -95,6 +96,7 @@ def scanned(hbase: Hbase, table: str, show: str = "") -> Iterator[StoredCell]:
 
 def scanned_rows(hbase: Hbase, table: str, show: str = "") -> Iterator[Packed]:
     """The rows of `scanned`, without Python objects for each cell."""
+    keep_freed_memory()
     pages = (page for start, stop in _ranges(show) for page in hbase.pages(table, start, stop))
     row_parts = chain.from_iterable(map(_pack_page, pages))
     for _, parts in groupby(row_parts, itemgetter(0)):

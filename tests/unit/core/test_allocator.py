@@ -17,6 +17,12 @@ from primetime.storage.polls.records import Mark, Poll
 spec = PollSpec({"a": "Anna", "b": "Ben"})
 list(Scan(Poll("quiz", "final", spec, Mark(1, spec))).parts(SimpleNamespace(parallel_scans=1), []))
 """
+READ_FOR_A_BACKUP = """
+from types import SimpleNamespace
+from primetime.backup.cells import scanned_rows
+
+list(scanned_rows(SimpleNamespace(pages=lambda *_: []), "events"))
+"""
 # The first page needs new memory in any case.
 PRINT_FAULTS_OF_PAGES = """
 import resource
@@ -35,5 +41,6 @@ def page_faults_after(program: str) -> int:
 
 
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc has these settings")
-def test_a_count_keeps_the_memory_that_it_has_freed():
-    assert page_faults_after(COUNT_A_POLL) * 10 < page_faults_after("")
+@pytest.mark.parametrize("program", [COUNT_A_POLL, READ_FOR_A_BACKUP], ids=["count", "backup"])
+def test_a_reader_keeps_the_memory_that_it_has_freed(program):
+    assert page_faults_after(program) * 10 < page_faults_after("")
