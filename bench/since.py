@@ -37,6 +37,7 @@ from primetime.rehearsal.seeding.send import send
 from primetime.storage.hbase import admin
 from primetime.topology import load
 from primetime.workflows.ledger import RUNS
+from roles.hbase.settings import HbaseRegionserver
 
 PARTS = ("first", "demo", "commands", "verify", "million", "https", "bursts", "stored", "hosts", "checks")
 DEMO = ("demo", "--no-stage")
@@ -45,7 +46,7 @@ OWN_CHECKS = 10
 STORED_PER_S = 100_000
 STOCK = "unchanged converge, beside stock pyinfra instead"
 PATH, SHIPPER = ("collector-1", "store-1"), "primetime-shipper.service"  # of the demo
-FLUSHED_S = 30  # after a burst, until HBase has written it to files and Redis has counted it
+FLUSHED_S = HbaseRegionserver.flush_after_s + 10  # until a burst is in HBase's files, and counted in Redis
 UNITS = ("s", "CPU s")
 Took = dict[str, tuple[float | None, float | None]]  # measurement → (seconds, CPU seconds), if measured
 

@@ -85,8 +85,8 @@ class HbaseRegionserver(RoleSettings):
     memstore_share: float = 0.5  # share of the heap for unwritten cells; 700 MiB hold a million events of 150 bytes
     # share of the heap that caches reads; with the memstores, it must fit into the old generation (deploy.py)
     block_cache_share: float = 0.1
-    # age at which cells are written to files: soon, to have room for the next burst and little to replay
-    flush_after_s: int = 20
+    # age at which cells are written to files: usually after their poll's result, and soon enough to replay little
+    flush_after_s: int = 60
     flush_spread_s: int = 5  # the regions of a server are written one after the other within this time
     log_wait_s: int = 60  # how long it waits for a DataNode for its log; a restarted one is back within ten seconds
     compaction_files: int = 10  # files of a region at which it is compacted: rarely, because that competes with a burst
