@@ -73,7 +73,7 @@ class Comparison:
         timings = []
         for number in range(self.rounds):
             if number:
-                side.command(*RESET)
+                side.command(*RESET, is_timed=False)
             with self._with_forgotten_viewers(side):
                 timings.append(time_poll(str(side.file), self.votes, side.code))
         columns = [timing.rows(self.votes.voters) for timing in timings]
@@ -83,7 +83,7 @@ class Comparison:
         return timings
 
     def _fastest_burst(self, side: Side) -> float:
-        side.command(*RESET)
+        side.command(*RESET, is_timed=False)
         inventory = live(load(str(side.file)))
         plan = Plan(series.rehearsal_show(inventory.topology), self.votes.voters, 1, deadline_s=DEADLINE_S)
         with self._with_forgotten_viewers(side):
@@ -134,7 +134,7 @@ def _demo(side: Side) -> Iterator[float]:
     try:
         yield side.command(*DEMO)[0]
     finally:
-        side.command("down")
+        side.command("down", is_timed=False)
 
 
 def _unchanged_converge(side: Side) -> float:

@@ -71,6 +71,7 @@ class Timing(NamedTuple):
             ("  counting", f"{self.final_s - counting_s:.2f} s" if counting_s else "", ""),
             ("poll result: CPU", f"{self.cpu_s:.2f} s", ""),
             ("poll result: memory", f"{self.memory_mb:.0f} MB", "under 300 MB"),
+            ("votes stored a second", f"{voters / (self.accept_s + self.shipped_s):,.0f}", ""),
             ("RegionServer: CPU until the result", f"{self.regionserver_cpu_s:.2f} s" if storing_cpu_s else "", ""),
             ("  votes stored per CPU second", f"{voters / storing_cpu_s:,.0f}" if storing_cpu_s else "", ""),
         ]

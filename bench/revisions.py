@@ -56,10 +56,11 @@ class Side:
         """The option for plain HTTP, unless the revision has nothing else."""
         return ["--plain"] if "--plain" in self.command("rehearse", "--help")[2] else []
 
-    def command(self, *words: str) -> tuple[float, float, str]:
+    def command(self, *words: str, is_timed: bool = True) -> tuple[float, float, str]:
         """Run a command of this revision; returns (seconds, CPU seconds including the hosts, standard output)."""
         environment = {key: value for key, value in os.environ.items() if key != "PYTHONPATH"}
-        wait_until_quiet()
+        if is_timed:
+            wait_until_quiet()
         before, began = self.cpu_s(), time.monotonic()
         with (
             subprocess.Popen(
