@@ -69,3 +69,21 @@ def test_a_vm_serves_the_page_of_a_demo_that_runs(status, result, tmp_path):
     functions = (REPO / "vm/provision.sh").read_text().partition('\n[ "$(id -u)" = 0 ]')[0]
     done = subprocess.run(["/bin/sh", "-c", f"{functions}\ntop=. log=log; write_service --share | sh"], cwd=tmp_path)
     assert (done.returncode, (tmp_path / "log").read_text().rpartition("\n")[2]) == result
+
+
+@pytest.mark.parametrize(
+    ("variables", "expected"),
+    [
+        ({"PRIMETIME_LAUNCHER": "vagrant:powershell", "PRIMETIME_PORT": "9000"}, "vagrant:powershell 9000"),
+        ({"WSL_DISTRO_NAME": "Zoe's Debian"}, "wsl:Zoe's Debian "),
+        ({"SUDO_USER": "vagrant"}, "vagrant "),
+    ],
+)
+def test_a_vm_s_service_knows_how_it_was_started(variables, expected, tmp_path):
+    (tmp_path / "command").write_text('#!/bin/sh\n[ $1 = demo ] || printf %s "$PRIMETIME_LAUNCHER $PRIMETIME_PORT"\n')
+    (tmp_path / "command").chmod(0o755)
+    (tmp_path / "primetime").symlink_to(REPO)
+    functions = (REPO / "vm/provision.sh").read_text().partition('\n[ "$(id -u)" = 0 ]')[0]
+    script = f"{functions}\ntop=. log=log; write_service | env -i /bin/sh"  # systemd passes no variables
+    subprocess.run(["/bin/sh", "-c", script], cwd=tmp_path, env={"PATH": "/usr/bin:/bin", **variables}, check=True)
+    assert (tmp_path / "log").read_text() == expected
