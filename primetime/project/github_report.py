@@ -37,7 +37,11 @@ def read_failures(report: Path) -> list[Failure]:
             for problem in (*test.iter("failure"), *test.iter("error")):
                 failures.append(Failure(title, problem.text or "", test.get("file", ""), test.get("line", "")))
     places = [f"{failure.file}:{failure.line}: " for failure in failures if failure.file]
-    return [failure for failure in failures if failure.file or not any(place in failure.text for place in places)]
+
+    def repeats_a_check(failure: Failure) -> bool:
+        return not failure.file and any(place in failure.text for place in places)
+
+    return [failure for failure in failures if not repeats_a_check(failure)]
 
 
 def annotation(failure: Failure, repository: Path) -> str:

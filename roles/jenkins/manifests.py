@@ -33,7 +33,11 @@ def is_older(version: str, other: str) -> bool:
 
 def _numbers(version: str) -> list[list[int]]:
     parts = re.split(r"[^\d.-]", version)[0].split("-")
-    return [[int(number) for number in re.findall(r"\d+", re.sub(r"(\.0+)*\.?$", "", part))] for part in parts if part]
+    numbers = []
+    for part in filter(None, parts):
+        without_last_zeros = re.sub(r"(\.0+)*\.?$", "", part)
+        numbers.append([int(number) for number in re.findall(r"\d+", without_last_zeros)])
+    return numbers
 
 
 def _read(archive: Path) -> dict[str, str]:

@@ -91,7 +91,9 @@ def _zones(services: Aws, groups: dict[str, Any]) -> list[str]:
     )
     offers = {(offer["instanceType"], offer["location"]) for offer in answer.get("instanceTypeOfferingSet") or []}
     region = services.ec2.region_name
-    zones = {zone for _, zone in offers if zone[:-1] == region and all((size, zone) in offers for size in sizes)}
+    zones = {zone for _, zone in offers if zone[:-1] == region}
+    for size in sizes:
+        zones = {zone for zone in zones if (size, zone) in offers}
     if len(zones) < 2:
         raise PrimetimeError(
             f"{region} has fewer than two zones that offer {', '.join(sorted(sizes))}", "choose another region"

@@ -20,7 +20,8 @@ from primetime.project.aws_trial.steps import Step
 from primetime.project.aws_trial.trial import CALLS, Trial
 from primetime.topology import cloud_of
 
-FORMAT, PAGE = 1, "report.html"
+FORMAT = 1
+PAGE = "report.html"
 MEASURED = ("images", "policy_sha256", "launch_seconds", "sync_ms", "allowances")
 OF_REHEARSALS = (
     *("connections", "unopened", "sent", "acked", "refused", "unanswered", "stored", "missing", "dead_lettered"),

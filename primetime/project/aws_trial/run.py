@@ -31,14 +31,16 @@ def prepare(services: Aws, scale: Scale, controllers: Sequence[str], dns: str, r
         raise UsageError("the account's root user cannot assume a role", hint="use the credentials of an administrator")
     data = declaration.topology(services, scale, controllers or [declaration.NOBODY], dns)
     trial = Trial(services, data, scale, datetime.now(UTC).replace(microsecond=0) + LIFETIME, reporter.progress)
-    topology, region = trial.topology, services.ec2.region_name
+    topology = trial.topology
+    region = services.ec2.region_name
     if cloud_of(topology).private_controllers:
         raise UsageError("--controllers has a private network", hint="write this machine's public address")
     planned = preview.make_plan(services, topology)
     trial.measured["images"] = sorted(set(planned.images.values()))
     with suppress(AwsError):  # the cost names unknown prices
         preview.refresh_prices(planned)
-    collector, generators = data["groups"]["collector"], scale.crowd_on_air.generators if scale.crowd_on_air else 0
+    collector = data["groups"]["collector"]
+    generators = scale.crowd_on_air.generators if scale.crowd_on_air else 0
     peak = replace(planned.costs.peak, sizes=(*planned.costs.peak.sizes, *collector["size"][:1] * generators))
     cost = peak.cost(region)
     reporter.print(
@@ -66,7 +68,8 @@ def run(trial: Trial, reporter: Reporter) -> list[Result]:
             for step in STEPS:
                 if step.needs in done:
                     results[step.name] = _attempt(step, trial, reporter)
-                    done |= set() if results[step.name].verdict.is_failed else {step.name}
+                    if not results[step.name].verdict.is_failed:
+                        done.add(step.name)
         finally:
             report.write(trial.folder, report.build(trial, list(results.values())))
     finally:

@@ -79,7 +79,8 @@ def change_controllers(trial: Trial) -> None:
 
 
 def send_crowd(trial: Trial, crowd: Crowd | None = None) -> str:
-    crowd, before = crowd or trial.scale.crowd, _counters(trial)
+    crowd = crowd or trial.scale.crowd
+    before = _counters(trial)
     certificate = _rehearse(
         trial,
         *("--show", SHOW, "--updates", crowd.phones, "--connections", crowd.phones, "--batch", 1, "--wait", "10m"),
@@ -125,7 +126,9 @@ def begin_show(trial: Trial) -> str:
 
 
 def _await_collectors(trial: Trial, lost: str = "") -> None:
-    services, topology, wanted = trial.services, trial.topology, trial.scale.collectors
+    services = trial.services
+    topology = trial.topology
+    wanted = trial.scale.collectors
     group = find(services, trial.name)["group", "collector"]
 
     def lacking() -> str:
@@ -190,7 +193,8 @@ def park_and_wake(trial: Trial) -> None:
 
 def restart_store(trial: Trial) -> None:
     park_and_wake(trial)
-    services, store = trial.services, _machines(trial, "store")[-1]
+    services = trial.services
+    store = _machines(trial, "store")[-1]
 
     def failing() -> str:
         try:

@@ -26,8 +26,13 @@ from primetime.project.aws_trial import declaration, operator_role
 from primetime.project.aws_trial.declaration import Scale
 from primetime.topology import Topology, ec2_names, parse
 
-WORK, LOG, CALLS = "work", "commands.log", "work/calls"  # in a trial's folder; the first has keys, and is deleted
-MODULE, POLL_S = "primetime", 10.0
+# In a trial's folder:
+WORK = "work"  # it has keys, and is deleted
+LOG = "commands.log"
+CALLS = "work/calls"
+
+MODULE = "primetime"
+POLL_S = 10.0
 
 
 def folder_of(name: str) -> Path:
@@ -108,7 +113,8 @@ class Trial:
                     child.kill()
                     child.wait()
             output.seek(0)
-            log.write(text := output.read())
+            text = output.read()
+            log.write(text)
         return child.returncode, text
 
     def wait_while(self, problem: Callable[[], str], within_s: float) -> None:

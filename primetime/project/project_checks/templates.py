@@ -37,7 +37,8 @@ def problems() -> Iterator[str]:
         for place in search_path()
         for file in (*source_files(place, "roles/*/*.py"), *source_files(place, "deploy.py"))
     ]
-    with_own_syntax = [text for file in sources if OWN_SYNTAX in (text := file.read_text(errors="replace"))]
+    source_texts = [file.read_text(errors="replace") for file in sources]
+    with_own_syntax = [text for text in source_texts if OWN_SYNTAX in text]
     for file in files(project()):
         try:
             if file.suffix == ".j2" and not any(file.name in text for text in with_own_syntax):

@@ -52,10 +52,20 @@ def changed_since(revision: str) -> list[str]:
 
 def reached(files: Iterable[str]) -> list[str]:
     """Roles affected by changed files of primetime itself."""
-    parts = [Path(file).parts for file in files]
-    changed = {part[1] for part in parts if part[0] in ("roles", "templates") and len(part) > 2}
-    changed |= {role for part in parts if part[0] in OF_A_KIND for role in KINDS[OF_A_KIND[part[0]]][0]}
-    return depending_on({EVERY} if any(map(_shared, parts)) else changed)
+    paths = [Path(file).parts for file in files]
+    if any(map(_shared, paths)):
+        return depending_on({EVERY})
+    changed = set()
+    for top, *below in paths:
+        if top in ("roles", "templates") and len(below) > 1:
+            changed.add(below[0])
+        if top in OF_A_KIND:
+            changed.update(_roles_with_artifact(top))
+    return depending_on(changed)
+
+
+def _roles_with_artifact(folder: str) -> Iterable[str]:
+    return KINDS[OF_A_KIND[folder]][0]
 
 
 def depending_on(changed: set[str]) -> list[str]:
@@ -82,7 +92,7 @@ def _changed_by(file: str, base: Base) -> set[str]:
     if file == "config.py":
         return {EVERY}
     if top in OF_A_KIND:
-        return {*KINDS[OF_A_KIND[top]][0], *own_roles()}
+        return {*_roles_with_artifact(top), *own_roles()}
     if top == "audiences":
         return {"warehouse", *own_roles()}
     if file == "deploy.py":
@@ -94,9 +104,10 @@ def _changed_by(file: str, base: Base) -> set[str]:
     if is_pin and "primetime" in "".join([file, *base.texts(file)]):
         return {EVERY}
     is_known = any(fnmatchcase(file, pattern) for pattern in NOT_FOR_ROLES)
-    return _naming(top) | (
-        set() if is_known else {name for name in _folders() if (project() / "roles" / name).is_dir()}
-    )
+    if is_known:
+        return _naming(top)
+    in_project = {name for name in _folders() if (project() / "roles" / name).is_dir()}
+    return _naming(top) | in_project
 
 
 def _naming(top: str) -> set[str]:
@@ -113,18 +124,17 @@ def _folders() -> set[str]:
 def _has_unknown_inputs(role: str) -> bool:
     files = _files(role, project())
     # A program in templates/ or files/ runs on the host.
-    here = [
+    run_locally = [
         file for file in files if file.is_symlink() or not {"templates", "files"} & {*file.relative_to(project()).parts}
     ]
-    return role_inputs.has_unknown_inputs(here) or bool(_COMPUTED_INCLUDE.search(_source(role, project())))
+    return role_inputs.has_unknown_inputs(run_locally) or bool(_COMPUTED_INCLUDE.search(_source(role, project())))
 
 
 def _changed_in_deploy(before: str, now: str) -> set[str]:
     """The roles whose import or `if` has changed or moved. Any other statement runs on all hosts."""
     try:
-        old, new = (
-            [ast.unparse(node) for node in ast.parse(text).body if not _is_docstring(node)] for text in (before, now)
-        )
+        old = _statements(before)
+        new = _statements(now)
     except SyntaxError:
         return {EVERY}
     changed = set()
@@ -135,6 +145,10 @@ def _changed_in_deploy(before: str, now: str) -> set[str]:
             elif statement != "from pyinfra import host":
                 changed.add(EVERY)
     return changed
+
+
+def _statements(source: str) -> list[str]:
+    return [ast.unparse(node) for node in ast.parse(source).body if not _is_docstring(node)]
 
 
 def _is_docstring(node: ast.stmt) -> bool:
@@ -165,7 +179,8 @@ def _files(role: str, place: Path) -> list[Path]:
     patterns = [f"{top}/{role}{below}" for top in ("roles", "templates") for below in ("", "/**/*")]
     if place != REPO:
         patterns += [f"group_data/{role}.py", f"group_data/{role}_*.py", *(SHARED_CODE if role == EVERY else ())]
-    paths = [path for pattern in patterns for path in place.glob(pattern) if "__pycache__" not in path.parts]
+    matches = [path for pattern in patterns for path in place.glob(pattern)]
+    paths = [path for path in matches if "__pycache__" not in path.parts]
     return [path for path in paths if path.is_symlink() or path.is_file()]
 
 

@@ -40,4 +40,8 @@ def _run(cluster: Cluster, script: str, arguments: Sequence[str]) -> list[tuple[
     secret_leaks.values(cluster.home, cluster.network)  # `masked` knows only the secrets that this process has read
     command = shlex.join(["sh", "-c", script, "-", *arguments])
     results = result_of(run_command(cluster, "exec", "--json", "--", command, is_logged=False)).get("results", ())
-    return [(node, line) for each in results for node in each["nodes"] for line in masked(each["stdout"]).splitlines()]
+    lines = []
+    for result in results:
+        output = masked(result["stdout"]).splitlines()
+        lines += [(node, line) for node in result["nodes"] for line in output]
+    return lines

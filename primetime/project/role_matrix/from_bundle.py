@@ -37,7 +37,8 @@ def topologies_by_role() -> dict[str, Topology]:
 @contextmanager
 def unpack_project(topology: Topology, folder: Path, more_roles: Iterable[str] = ()) -> Iterator[Program]:
     """Unpack the project's part of a topology's bundle into a new folder, for the time of the block."""
-    copy, environment = folder / "project", child_environment()
+    copy = folder / "project"
+    environment = child_environment()
     folder.mkdir(mode=0o700)
     try:
         with tempfile.TemporaryFile() as file:

@@ -58,21 +58,26 @@ def host_of(role: str) -> Host:
     groups = _groups_with(role)
     roles = dict.fromkeys(role_of(group) for group in groups)
     classes = [cls for name in roles for cls in _classes(name)]
-    needed = sum(host_of(name).memory_mb if name in BUILT_IN else OWN_MB for name in roles if name != "base")
-    declared = max((cls.validate_memory_mb for cls in _classes(role)), default=0)
+    needed_mb = sum(_memory_beside_others_mb(name) for name in roles if name != "base")
+    declared_mb = max((cls.validate_memory_mb for cls in _classes(role)), default=0)
     return Host(
         tuple(label(group) for group in groups if not settings_classes()[group].watches),
-        declared or max(needed, *(settings_classes()[group].min_memory_mb for group in groups)),
+        declared_mb or max(needed_mb, *(settings_classes()[group].min_memory_mb for group in groups)),
         {key: value for cls in reversed(classes) for key, value in cls.validate_settings.items()},
         {key: value for cls in reversed(classes) for key, value in cls.validate_secrets.items()},
         tuple(pattern for cls in classes for pattern in cls.stays_after_removal),
     )
 
 
+def _memory_beside_others_mb(role: str) -> int:
+    return host_of(role).memory_mb if role in BUILT_IN else OWN_MB
+
+
 def _built_in_host(role: str) -> Host:
     """Built-in roles start without those that they need. If one names some of its own groups, it gets only those."""
     classes = _classes(role)
-    groups = [group for cls in classes for name in cls.validated_with for group in _named(name, role)]
+    companions = [name for cls in classes for name in cls.validated_with]
+    groups = [group for name in companions for group in _named(name, role)]
     if role not in map(role_of, groups):
         groups += daemons(role)
     return Host(
@@ -97,7 +102,8 @@ def _groups_with(role: str) -> list[str]:
         )
     groups: list[str] = []
     while waiting:
-        if (group := waiting.pop(0)) in groups:
+        group = waiting.pop(0)
+        if group in groups:
             continue
         groups.append(group)
         cls = settings_classes()[group]
@@ -110,7 +116,8 @@ def _groups_with(role: str) -> list[str]:
 
 def _named(name: str, declared_by: str) -> list[str]:
     group = name.replace("/", "_")
-    if groups := [group] if group in daemons(group) else daemons(group):
+    groups = [group] if group in daemons(group) else daemons(group)
+    if groups:
         return groups
     known = [label(group) for group in settings_classes() if daemons(group)]
     raise UsageError(

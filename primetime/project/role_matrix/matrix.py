@@ -72,7 +72,8 @@ def prepare(cases: Sequence[Case], progress: Progress) -> None:
     """Build images, jars and bundles that the cases share. Raises PrimetimeError if this fails."""
     for release in dict.fromkeys(case.release for case in cases):
         images.ensure(release, progress)
-        roles = [role for case in cases if case.release == release for role in case.host.roles]
+        hosts = [case.host for case in cases if case.release == release]
+        roles = [role for host in hosts for role in host.roles]
         artifacts.ensure(inventory_groups(roles), release, progress)
 
 
@@ -94,7 +95,8 @@ def run(cases: Sequence[Case], progress: Progress, keep: bool = False) -> list[O
         except BaseException:
             stop.set()
             raise
-    return [outcome for case in cases if (outcome := outcomes[case])]
+    in_order = [outcomes[case] for case in cases]
+    return [outcome for outcome in in_order if outcome]
 
 
 def at_once(cases: Sequence[Case]) -> int:

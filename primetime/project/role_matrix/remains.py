@@ -16,17 +16,9 @@ from pathlib import Path
 
 from primetime.converge.removal import record, replaced
 from primetime.core import deletion
+from primetime.core.paths import program_beside
 
-# Prints a line for each running service, listening port, firewall table, and rule in our tables.
-ACTIVE = r"""set -e
-units=$(systemctl list-units --plain --no-legend --type=service --state=running)
-ports=$(ss -Hltn)
-rules=$(nft list ruleset)
-echo "$units" | awk 'NF { print "the service " $1 }'
-echo "$ports" | awk 'NF { sub(/.*:/, "", $4); print "a listener on port " $4 }'
-echo "$rules" | sed -n 's/^table \(.*\) {/the firewall table \1/p'
-echo "$rules" | sed -n '/^table inet primetime/,/^}/s/.* comment \(".*"\)/the firewall rule \1/p'
-"""
+ACTIVE = program_beside(__file__, "active.sh")
 SEARCHED = ("etc", "opt", "usr", "srv", "home", "root", "var/spool/cron")
 # Files that change with any package or user, and services that systemd starts on demand.
 IGNORED = (
@@ -59,12 +51,14 @@ def files(disk: Path, reference: Path, accepted: Sequence[str] = (), layers: Seq
         status = path.lstat()
         is_mask = path.is_symlink() and path.readlink() == Path("/dev/null")
         is_accepted = any(fnmatchcase(name, pattern) for pattern in (*IGNORED, *accepted))
-        original = next(filter(os.path.lexists, (layer / path.relative_to(disk) for layer in layers)), None)
+        in_layers = (layer / path.relative_to(disk) for layer in layers)
+        original = next(filter(os.path.lexists, in_layers), None)
         if original and _is_same(path, original):  # it was replaced, and put back
             continue
         if status.st_ctime_ns > installed_ns and not (name in known or is_mask or is_accepted):
             is_deleted = stat.S_ISCHR(status.st_mode)  # overlayfs' whiteout
-            leftovers.append(f"{name} is {'deleted' if is_deleted else 'changed' if original else 'left'}")
+            state = "changed" if original else "left"
+            leftovers.append(f"{name} is {'deleted' if is_deleted else state}")
     return sorted(leftovers)
 
 
@@ -78,7 +72,8 @@ def removable(disk: Path) -> record.Resources:
         placed |= recorded.roles[group]
     written = deletion.written_paths(placed.paths, recorded.contents, recorded.folders, is_built_in=False)
     trees = tuple(path for path, kind in recorded.folders.items() if kind == deletion.TREE)
-    return replace(placed, paths=tuple(path for path, kind in written.items() if kind == deletion.FILE), data=trees)
+    written_files = tuple(path for path, kind in written.items() if kind == deletion.FILE)
+    return replace(placed, paths=written_files, data=trees)
 
 
 def had_to_go(leftover: str, placed: record.Resources) -> bool:

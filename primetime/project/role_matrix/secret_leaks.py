@@ -45,21 +45,26 @@ def _readable(disk: Path) -> Iterator[Path]:
         for name in sorted(names):
             path = Path(folder, name)
             status = path.lstat()
-            if stat.S_ISREG(status.st_mode) and status.st_mode & (stat.S_IRWXO if status.st_gid in private else OTHERS):
+            forbidden = stat.S_IRWXO if status.st_gid in private else OTHERS
+            if stat.S_ISREG(status.st_mode) and status.st_mode & forbidden:
                 yield path
 
 
 def _private_groups(disk: Path) -> set[int]:
     """The ids of the groups that have only the user of the same name, other than root."""
-    users, groups = (
-        [line.split(":") for line in file.read_text().splitlines() if line.count(":") >= 3] if file.exists() else []
-        for file in (disk / "etc/passwd", disk / "etc/group")
-    )
-    return {
-        int(number)
-        for name, _, number, members in groups
-        if {user[0] for user in users if user[3] == number}.union(filter(None, members.split(","))) == {name}
-    } - {0}
+    users = _read_entries(disk / "etc/passwd")
+    private = set()
+    for name, _, number, listed in _read_entries(disk / "etc/group"):
+        members = {user[0] for user in users if user[3] == number}  # it is their primary group
+        members.update(filter(None, listed.split(",")))
+        if members == {name}:
+            private.add(int(number))
+    return private - {0}
+
+
+def _read_entries(file: Path) -> list[list[str]]:
+    lines = file.read_text().splitlines() if file.exists() else []
+    return [line.split(":") for line in lines if line.count(":") >= 3]
 
 
 def _names(path: Path, secrets: Mapping[bytes, str]) -> list[str]:

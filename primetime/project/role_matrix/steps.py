@@ -122,8 +122,10 @@ def converge_again(cluster: Cluster) -> StepResult:
     result = result_of(done)
     changes = [change for change in result["changes"] if change not in result.get("always_runs", ())]
     messages = [f"{change['node']}: changed again: {change['operation']}" for change in changes]
-    if own := [each["operation"] for each in changes if each["operation"].partition(" ")[0].lower() not in BUILT_IN]:
-        messages.insert(0, f"not idempotent: {always_runs.remedy(own)}")  # a long list is cut
+    operations = [change["operation"] for change in changes]
+    of_own_roles = [name for name in operations if name.partition(" ")[0].lower() not in BUILT_IN]
+    if of_own_roles:
+        messages.insert(0, f"not idempotent: {always_runs.remedy(of_own_roles)}")  # a long list is cut
     return (FAILED if changes else OK), messages
 
 
@@ -168,8 +170,8 @@ def destroy(cluster: Cluster) -> StepResult:
     done = run_command(cluster, "down", "--yes", "--json")
     if done.returncode not in (0, 3):
         return ERROR, error_lines(done)
-    left = leftovers.find(cluster.network)
-    return (FAILED if left else OK), [f"left behind: {thing}" for thing in left]
+    remaining = leftovers.find(cluster.network)
+    return (FAILED if remaining else OK), [f"left behind: {thing}" for thing in remaining]
 
 
 def run_command(

@@ -19,7 +19,8 @@ RESERVED = (
     *("all", "controller", "public", "apt", "deploy", "endpoint", "files", "host", "ssh"),
     *("true", "false", "none", "null", "yes", "no", "on", "off"),
 )
-FIRST_UDP_PORT, FIRST_HTTP_PORT = 8125, 9102
+FIRST_UDP_PORT = 8125
+FIRST_HTTP_PORT = 9102
 DEPLOY = '"""Roles of this folder, in start order."""\n\nfrom pyinfra import host\n'
 
 

@@ -19,12 +19,14 @@ from primetime.storage.hbase import Hbase
 from primetime.topology import NodeSpec, Topology
 
 GATEWAY = "hbase/thrift"
-CONNECT_S, HBASE_S = 2.0, 15.0
+CONNECT_S = 2.0
+HBASE_S = 15.0
 
 
 def entrances(copies: Iterable[Copy]) -> list[Entrance]:
     """The public endpoints of any version. Raises PrimetimeError if there is none."""
-    targets, token = dict[tuple[str, int, bool], None](), ""
+    targets: dict[tuple[str, int, bool], None] = {}  # an ordered set of (address, port, whether it has TLS)
+    token = ""
     for copy in copies:
         role = "balancer" if copy.hosts("balancer") else "collector"
         settings = _settings(copy, role)

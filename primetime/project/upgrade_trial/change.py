@@ -53,7 +53,9 @@ def prepared(base: Base, given: str, network: str, progress: Progress) -> Iterat
 
 
 def _change(base: Base, folder: Path, given: str, network: str, progress: Progress) -> Change:
-    top, file, files = base.whole().folder, path_of(given).resolve(), (folder / "files").resolve()
+    top = base.whole().folder
+    file = path_of(given).resolve()
+    files = (folder / "files").resolve()
 
     def as_it_was(path: Path) -> Path:
         return files / path.relative_to(top) if path.is_relative_to(top) else path
@@ -75,7 +77,8 @@ def _change(base: Base, folder: Path, given: str, network: str, progress: Progre
     load(given)
     try:
         old = local_copy.read(old_file, [own] if project() == REPO else [REPO, own])
-        before, after = local_copy.copy_of(old, new, network), local_copy.copy_of(new, old, network)
+        before = local_copy.copy_of(old, new, network)
+        after = local_copy.copy_of(new, old, network)
     except _NOT_A_TOPOLOGY:
         raise UsageError(
             f"{given} is not a valid topology in commit {base.commit[:12]}", "choose another revision"

@@ -50,7 +50,9 @@ REPLACED: dict[str, Any] = {
     "monitoring_webhook": "",
 }
 MAX_MEMBERS = 2  # of a group that scales; one can restart while the other serves
-HEAP_MB, SERVICE_MB, RESIZE_MB = 56, 128, 64  # for each heap weight; of a small service; for any change of memory_mb
+HEAP_MB = 56  # for each heap weight
+SERVICE_MB = 128  # of a small service
+RESIZE_MB = 64  # for any change of memory_mb
 
 
 @dataclass(frozen=True)
@@ -101,11 +103,9 @@ def read(file: Path, folders: Iterable[Path]) -> Original:
 
 def copy_of(original: Original, other: Original, name: str) -> Copy:
     """The local copy of one version. Hosts are sized for both versions, so that only a real resize is one here."""
-    data, differences = original.data, [key for key in LEFT_OUT_KEYS if original.data.get(key)]
-    differences += [f"the app's {key}" for key in ("names", "reaches") if (data.get("app") or {}).get(key)]
-    roles = {role for group in data["groups"].values() for role in group["roles"]}
-    differences += [f"the role {role}" for role in LEFT_OUT_ROLES if role in roles]
-    differences = [f"left out: {', '.join(differences)}"] if differences else []
+    data = original.data
+    left_out = _left_out(data)
+    differences = [f"left out: {', '.join(left_out)}"] if left_out else []
     release = distributions.release(data.get("image", distributions.DEFAULT))
     if release not in RELEASES:
         differences.append(f"{distributions.DEFAULT} instead of {release}")
@@ -113,16 +113,19 @@ def copy_of(original: Original, other: Original, name: str) -> Copy:
         differences.append("hosts are smaller, and groups that scale have their min, at most two hosts")
     replaced = _replaced_settings(original)
     differences += [f"{key} is {json.dumps(value)}" for key, value in replaced.items()]
-    copied = {
+    shows = data.get("shows", [])
+    groups = {group: _group(group, original, other) for group in data["groups"]}
+    copied: dict[str, Any] = {
         "name": name,
         "provider": "nspawn",
         "image": release if release in RELEASES else distributions.DEFAULT,
-        "shows": [*data.get("shows", []), *([] if SHOW in data.get("shows", []) else [SHOW])],
-        **{key: data[key] for key in KEYS if key in data},
-        **({"hardened": True} if data.get("hardened") else {}),  # never strict: the trial reads the store directly
-        "groups": {name: group for name in data["groups"] if (group := _group(name, original, other))},
-        "settings": original.settings | replaced,
+        "shows": [*shows] if SHOW in shows else [*shows, SHOW],
     }
+    copied |= {key: data[key] for key in KEYS if key in data}
+    if data.get("hardened"):
+        copied["hardened"] = True  # never strict: the trial reads the store directly
+    copied["groups"] = {group: content for group, content in groups.items() if content}
+    copied["settings"] = original.settings | replaced
     if declared := data.get("app"):
         copied["app"] = _app(declared, original.file)
         if (declared.get("queues") or declared.get("buckets")) and data["provider"] == "ec2":
@@ -134,6 +137,16 @@ def copy_of(original: Original, other: Original, name: str) -> Copy:
     return Copy(copied, original.group_data, tuple(differences))
 
 
+def _left_out(data: Mapping[str, Any]) -> list[str]:
+    """The keys and roles of a topology that its copy lacks."""
+    declared_app = data.get("app") or {}
+    roles = {role for group in data["groups"].values() for role in group["roles"]}
+    left_out = [key for key in LEFT_OUT_KEYS if data.get(key)]
+    left_out += [f"the app's {key}" for key in ("names", "reaches") if declared_app.get(key)]
+    left_out += [f"the role {role}" for role in LEFT_OUT_ROLES if role in roles]
+    return left_out
+
+
 def _is_local(original: Original) -> bool:
     return original.data["provider"] not in ("ec2", "ssh")
 
@@ -141,8 +154,12 @@ def _is_local(original: Original) -> bool:
 def _replaced_settings(original: Original) -> dict[str, Any]:
     """Only settings that are set, since an earlier primetime may not know the others."""
     names = ("all", *settings_classes(), *original.data["groups"])
-    places = [{**original.group_data.get(name, {}), **original.settings} for name in names]
-    return {key: new for key, new in REPLACED.items() if any(place.get(key) and place[key] != new for place in places)}
+    layers = [{**original.group_data.get(name, {}), **original.settings} for name in names]
+    replaced = {}
+    for key, stand_in in REPLACED.items():
+        if any(layer.get(key) and layer[key] != stand_in for layer in layers):
+            replaced[key] = stand_in
+    return replaced
 
 
 def _group(name: str, original: Original, other: Original) -> dict[str, Any] | None:
@@ -173,14 +190,12 @@ def _count(name: str, group: dict[str, Any], file: Path) -> int:
 def _memory_mb(roles: list[str], settings: Sequence[Mapping[str, Any]]) -> int:
     """Memory for a host with these roles and little traffic."""
     roles = [role for role in dict.fromkeys(roles) if role not in LEFT_OUT_ROLES]
-    classes, total = settings_classes(), heap.OPERATING_SYSTEM_MB
-    added = [
-        validate_cluster.with_implied_roles([DeclaredGroup("", roles)], {"hdfs/journalnode"}, layer)[""]
-        for layer in settings
-    ]
-    groups = [
-        classes[name] for name in inventory_groups([role for watchers in added for role in watchers]) if name in classes
-    ]
+    classes = settings_classes()
+    with_implied: list[str] = []
+    for layer in settings:
+        with_implied += validate_cluster.with_implied_roles([DeclaredGroup("", roles)], {"hdfs/journalnode"}, layer)[""]
+    groups = [classes[name] for name in inventory_groups(with_implied) if name in classes]
+    total = heap.OPERATING_SYSTEM_MB
     total += sum(heap.JVM_OVERHEAD_MB + HEAP_MB * cls.heap_weight for cls in groups if cls.heap_weight)
     for role in roles:
         cls = classes.get(role.replace("/", "_"))
@@ -194,9 +209,8 @@ def _memory_mb(roles: list[str], settings: Sequence[Mapping[str, Any]]) -> int:
 def _app(declared: dict[str, Any], file: Path) -> dict[str, Any]:
     """The app with an absolute path, with generated secrets, without names, and with no way to the real database."""
     source = (file.parent / Path(declared["source"]).expanduser()).resolve()
-    copied = {key: value for key, value in declared.items() if key not in ("names", "reaches")} | {
-        "source": str(source)
-    }
+    copied = {key: value for key, value in declared.items() if key not in ("names", "reaches")}
+    copied["source"] = str(source)
     if isinstance(secrets := declared.get("secrets"), dict):
         made = {name: app.MADE if origin == app.GIVEN else origin for name, origin in secrets.items()}
         copied["secrets"] = list(made) if set(made.values()) <= {app.MADE} else made

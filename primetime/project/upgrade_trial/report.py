@@ -55,7 +55,8 @@ class Report:
         return [*lines, *(f"note: {note}" for note in self.notes), f"{self._title('')}: {self.outcome}"]
 
     def markdown(self) -> str:
-        findings, lines = self.found, [f"### {self._title('`')}: {self.outcome}", ""]
+        findings = self.found
+        lines = [f"### {self._title('`')}: {self.outcome}", ""]
         if findings.steps:
             lost = (
                 "not measured"

@@ -38,17 +38,23 @@ def running(name: str) -> Running:
 
 def parse(text: str) -> dict[str, str]:
     """Service → the id of its run, without jobs and services that start on demand."""
-    units = [dict(line.split("=", 1) for line in block.splitlines()) for block in text.split("\n\n") if block.strip()]
-    runs = {
-        unit["Id"].removesuffix(".service"): unit["InvocationID"] for unit in units if unit["SubState"] == "running"
-    }
+    blocks = [block for block in text.split("\n\n") if block.strip()]
+    runs = {}
+    for block in blocks:
+        unit = dict(line.split("=", 1) for line in block.splitlines())
+        if unit["SubState"] == "running":
+            runs[unit["Id"].removesuffix(".service")] = unit["InvocationID"]
     return {service: run for service, run in runs.items() if not _ON_DEMAND.fullmatch(service)}
 
 
 def compare(before: Running, after: Running) -> list[Action]:
     hosts: dict[tuple[str, str], list[str]] = defaultdict(list)
     for key in sorted({*before, *after}):
-        if before.get(key) != after.get(key):
-            action = "started" if key not in before else "restarted" if key in after else "stopped"
-            hosts[action, key[1]].append(key[0])
+        host, service = key
+        if key not in before:
+            hosts["started", service].append(host)
+        elif key not in after:
+            hosts["stopped", service].append(host)
+        elif before[key] != after[key]:
+            hosts["restarted", service].append(host)
     return [Action(action, service, tuple(names)) for (action, service), names in sorted(hosts.items())]

@@ -131,9 +131,12 @@ class Trial:
         """Write the topology, and the example values of the secrets that its own roles cannot generate."""
         self.hosts.file.write_text(yaml.safe_dump(copy.data, sort_keys=False))
         roles = {role.partition("/")[0] for group in copy.data["groups"].values() for role in group["roles"]}
-        if given := {key: text for role in roles & {*own_roles()} for key, text in host_of(role).secrets.items()}:
-            home, name = self.hosts.home, self.hosts.network
-            Store(home / "secrets" / f"{name}.secrets", Key(home / "keys" / f"{name}.key")).set(given, replace=False)
+        examples: dict[str, str] = {}
+        for role in roles.intersection(own_roles()):
+            examples |= host_of(role).secrets
+        if examples:
+            key = Key(self.hosts.home / "keys" / f"{self.hosts.network}.key")
+            Store(self.hosts.home / "secrets" / f"{self.hosts.network}.secrets", key).set(examples, replace=False)
 
     def _create(self) -> StepResult:
         before = self.change.before
@@ -141,15 +144,17 @@ class Trial:
         commands = [("up", "--yes"), ("converge", "--json"), *([("app", "deploy")] if "app" in before.data else [])]
         if self.change.earlier.command != steps.THIS:  # the messages of a first start would hide an error of `up`
             commands.insert(0, ("up", "--help"))
-        for words in commands:
-            self.progress(f"create: {words[0]}")
-            if (done := run_command(self.hosts, *words, by=self.change.earlier)).returncode:
+        for command in commands:
+            self.progress(f"create: {command[0]}")
+            done = run_command(self.hosts, *command, by=self.change.earlier)
+            if done.returncode:
                 return ERROR, steps.failures(done)
         return OK, ()
 
     def _change_while_phones_send(self) -> bool:
         """Returns whether the change was applied."""
-        before, both = self.change.before, (self.change.after, self.change.before)
+        before = self.change.before
+        both = (self.change.after, before)
         if not before.hosts("collector"):
             self.found.steps += [Step(name, SKIPPED, said=("the topology has no collector",)) for name in STEPS[2:4]]
             return self._step("change", self._apply)
@@ -181,7 +186,8 @@ class Trial:
 
     def _commands(self) -> Iterator[subprocess.CompletedProcess[str]]:
         """Runs the commands of docs/run/change.md, until the caller stops at one that has failed."""
-        before, after = self.change.before, self.change.after
+        before = self.change.before
+        after = self.change.after
         gone = [host for host in before.hosts() if host not in after.hosts()]
         sizes = {name: group["memory_mb"] for name, group in before.data["groups"].items()}
         shrinks = any(group["memory_mb"] < sizes.get(name, 0) for name, group in after.data["groups"].items())
@@ -227,7 +233,8 @@ def judge_accepting(phones: SteadyPhones, began: float, limits: Limits, findings
     has_resumed = phones.wait_until_accepted(limits.accepted_within)
     phones.stop_sending()
     pause = phones.accepting_pause(began)
-    findings.acknowledged, findings.accepting_pause_s = len(phones.acknowledged) * phones.batch, round(pause.seconds, 2)
+    findings.acknowledged = len(phones.acknowledged) * phones.batch
+    findings.accepting_pause_s = round(pause.seconds, 2)
     findings.failed_attempts = sum(
         sent.failed_attempts for sent in phones.sent if (sent.acknowledged_at or began) >= began
     )
@@ -259,7 +266,8 @@ def judge_storing(
                 raise
         waiting.pause(1)
     pause = phones.storing_pause(began)
-    findings.missing, findings.storing_pause_s = missing, round(pause.seconds, 2)
+    findings.missing = missing
+    findings.storing_pause_s = round(pause.seconds, 2)
     message = f"longest pause {pause.seconds:.2f} s"
     counted = f"{len(missing):,} of {findings.acknowledged:,} acknowledged events are missing"
     if missing:
