@@ -38,7 +38,7 @@ class Job:
 
     parquet: Path  # the shows' files
     friends: Path  # the friends table, as Parquet
-    made: Path  # output directory, with one subdirectory per table
+    output: Path  # a directory with one subdirectory per table
     spill: Path
     threads: int
     memory_mb: int
@@ -61,7 +61,7 @@ def compute(
     job = Job(
         parquet=config.parquet,
         friends=work / "friends.parquet",
-        made=work / "made",
+        output=work / "made",
         spill=work / "spill",
         threads=config.threads,
         memory_mb=max(config.memory_mb, MIN_HEAP_MB),
@@ -74,7 +74,7 @@ def compute(
     job_file.write_bytes(msgspec.json.encode(job, enc_hook=str))
     _run(config, job_file, log, progress)
     for table, _ in job.steps:
-        files = literal(str(job.made / table / "*.parquet"))
+        files = literal(str(job.output / table / "*.parquet"))
         duck.execute(f"CREATE VIEW {table} AS SELECT * FROM read_parquet({files})")
 
 
@@ -128,7 +128,7 @@ def main(job_file: Path) -> None:
     session.read.parquet(str(job.friends)).createOrReplaceTempView("friends")
     for table, query in job.steps:
         print(table, flush=True)
-        output = str(job.made / table)
+        output = str(job.output / table)
         session.sql(query.replace("\\", "\\\\")).write.parquet(output)  # Spark reads \ in a literal as an escape
         session.read.parquet(output).createOrReplaceTempView(table)
     session.stop()

@@ -65,6 +65,7 @@ class OrphanCloser:
             os.close(fd)  # releases the lock
 
     def _close(self, segment: SegmentId, fd: int) -> None:
+        """Sync a segment, read it to its last valid record, and write that position into its sidecar."""
         reason = "its writer is dead"
         try:
             os.fsync(fd)  # the sidecar must never claim more bytes than survive a power cut

@@ -109,7 +109,10 @@ class Publisher:
         self._hbase_ms = began_ms
 
     def _read_hbase_version(self) -> bytes:
-        """Every shipper asks twice a second, so the table is looked up only at first and after an error."""
+        """Return the version of HBase's records, which is empty without the table.
+
+        Every shipper asks twice a second, so the table is looked up only at first and after an error.
+        """
         had_table = self._has_table
         self._has_table = False
         if not had_table and not self._hbase.has_table(in_hbase.TABLE):

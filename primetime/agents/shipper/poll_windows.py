@@ -18,7 +18,10 @@ UNSAVED = "unsaved"  # in that file: the marks that Redis has had, and that HBas
 
 
 class PollWindows:
-    """`version` is that of Redis' records. apply.lua refuses a batch that was prepared with another one."""
+    """The windows of all polls, as one lane knows them.
+
+    `version` is that of Redis' records. apply.lua refuses a batch that was prepared with another one.
+    """
 
     def __init__(self, client: redis.Redis, folder: Path) -> None:
         self._client = client

@@ -12,7 +12,10 @@ _BROADCAST = re.compile(r"(.+)-[0-9]{8}")
 
 
 class Selector:
-    """`shows` names shows, or series whose broadcasts are `name-YYYYMMDD`. An empty list selects all."""
+    """A filter by show and by type.
+
+    `shows` names shows, or series whose broadcasts are `name-YYYYMMDD`. An empty list selects all.
+    """
 
     def __init__(self, shows: Sequence[str] = (), types: Sequence[str] = ()) -> None:
         self._types = frozenset(types)

@@ -90,10 +90,14 @@ class SpoolRecorder:
             path.unlink()
 
     def _may_have_events(self) -> bool:
-        """A machine whose launch fails ends without a drain and has lost nothing, so it must not get a record."""
+        """Return whether a phone can have reached this spool.
+
+        A machine whose launch fails ends without a drain and has lost nothing, so it must not get a record.
+        """
         return not LAUNCHING.exists() or any(self._spool.last_numbers().values())
 
     def _record_own(self, name: str) -> None:
+        """Write this spool's record if it is due. After a drain, remove the file `spool.undrained`."""
         # In this order: no segment can begin after the first answer, or escape both of the others.
         has_ended = self._has_ended(name)
         last = self._spool.last_numbers()
@@ -111,7 +115,10 @@ class SpoolRecorder:
             (self._spool.directory / UNDRAINED).unlink(missing_ok=True)
 
     def _record_in_redis(self, name: str) -> None:
-        """A new shipper counts nothing before it has reached HBase, so this may be the only trace of its events."""
+        """Write the record to Redis while HBase is down.
+
+        A new shipper counts nothing before it has reached HBase, so this may be the only trace of its events.
+        """
         if self._fallback and Spool(self._spool.directory).scan():
             now_ms = time.time_ns() // 1_000_000
             last = self._spool.last_numbers()
@@ -121,7 +128,10 @@ class SpoolRecorder:
                 self._is_in_redis = True
 
     def _remove_from_redis(self, name: str) -> None:
-        """One attempt is enough: a record that stays names only segments that have existed."""
+        """Delete the record from Redis, now that HBase has it.
+
+        One attempt is enough: a record that stays names only segments that have existed.
+        """
         if self._fallback and self._is_in_redis:
             self._is_in_redis = False
             with suppress(redis.RedisError):
@@ -143,6 +153,7 @@ class SpoolRecorder:
         return spool_records.read(self._hbase, name).state is SpoolState.DRAINED
 
     def _write(self, name: str, state: SpoolState, last: Mapping[str, int], removed: dict[str, int]) -> None:
+        """Write a record. Its last numbers never fall below those of the stored one."""
         before = spool_records.read(self._hbase, name)
         if state is SpoolState.OPEN and not self._spool.is_undrained():  # only now: without HBase, no drain must wait
             with suppress(OSError):  # a full disk must not prevent the record

@@ -24,7 +24,10 @@ _WORKER_VARIABLES = ("PYTHONPATH", "PYTHONPYCACHEPREFIX", "PYTHONUNBUFFERED")  #
 
 
 class Job(Protocol):
-    """`run` returns the reason for a failure, or "" on success. Another thread may call `end` at any time to abort."""
+    """The work for one message.
+
+    `run` returns the reason for a failure, or "" on success. Another thread may call `end` at any time to abort.
+    """
 
     def run(self) -> str: ...
 

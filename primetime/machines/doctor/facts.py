@@ -37,9 +37,15 @@ JVM_HOST_MB = 500  # the same, Java, the jars, and the data of a first rehearsal
 RUN_MB = 20  # a rehearsal's record (a byte per request) and its certificate
 NEW_FILES_MB = 50  # so that the disk is never filled completely
 
-INSTANCES_PER_HOST, WATCHES_PER_HOST = 6, 100  # inotify, per booted host
-INSTANCES_SELF, WATCHES_SELF = 32, 1000  # for this machine's own services
-SHORT_INSTANCES, SHORT_WATCHES = 8192, 65536  # suggested values when the limits are too low
+# The needs of inotify for each booted host.
+INSTANCES_PER_HOST = 6
+WATCHES_PER_HOST = 100
+# The same for this machine's own services.
+INSTANCES_SELF = 32
+WATCHES_SELF = 1000
+# The values to suggest when the limits are too low.
+SHORT_INSTANCES = 8192
+SHORT_WATCHES = 65536
 
 
 @dataclass(frozen=True)

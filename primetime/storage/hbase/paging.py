@@ -16,7 +16,7 @@ GROWTH = 4  # maximum factor from one page to the next, in case cells become lar
 
 
 class Paging:
-    """`parts` is the number of parts to request next."""
+    """The page size of a scan. `parts` is the number of parts to request next."""
 
     def __init__(self, parts: int = FIRST_PARTS) -> None:
         self.parts = parts

@@ -115,7 +115,10 @@ class DirectHbase(Hbase):
 
     @contextmanager
     def _reset_after_errors(self) -> Iterator[None]:
-        """After any error, a region may have moved, and a response may still arrive."""
+        """Close all connections and forget the regions if the block raises.
+
+        After any error, a region may have moved, and a response may still arrive.
+        """
         try:
             yield
         except BaseException:

@@ -157,7 +157,10 @@ class FaultyVotes(msgspec.Struct):
 
 
 class FinalResult(msgspec.Struct, frozen=True):
-    """`compared` is the evidence that no vote was missing, followed by the losses that were accepted."""
+    """The final result of a round.
+
+    `compared` is the evidence that no vote was missing, followed by the losses that were accepted.
+    """
 
     opened: Mark
     closed: Mark

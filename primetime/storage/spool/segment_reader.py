@@ -180,6 +180,7 @@ class SegmentReader:
             self._verify_from_start(state, reason)
 
     def _fault_reason(self, item: Trailer | Malformed | Truncated, state: State) -> str | None:
+        """Return why the segment is damaged at `item`, or None if it may end there."""
         if isinstance(item, Malformed):
             return item.reason
         if isinstance(item, Trailer):

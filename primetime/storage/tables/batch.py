@@ -121,6 +121,7 @@ class Batch:
             self.events += len(record.events)
 
     def _add_record(self, segment: SegmentId, progress: Progress, record: Record) -> None:
+        """Add a record's events in chunks. A chunk with an unusual event takes the slow path."""
         for first, last in _chunks(record):
             events = record.events[first:last]
             indexes: Iterable[int] = range(first, last)
@@ -145,6 +146,7 @@ class Batch:
                 self._add_one_by_one(segment, progress, record, indexes)
 
     def _add_one_by_one(self, segment: SegmentId, progress: Progress, record: Record, indexes: Iterable[int]) -> None:
+        """Add the events at `indexes` as probes, dead letters or valid events."""
         for index in indexes:
             event = record.events[index]
             verified = record.has_verified(index)

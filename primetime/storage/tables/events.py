@@ -107,6 +107,7 @@ def _fields(
     extract: Callable[[KeyValues, slice], list[T]],
     all_versions: bool = False,
 ) -> Iterator[T]:
+    """Read a range of a show window by window, and yield what `extract` takes from the sorted cells."""
     end_ms = MAX_POS_MS + 1 if to_ms is None else to_ms
     second = from_ms // 1000
     stop_second = (end_ms + 999) // 1000

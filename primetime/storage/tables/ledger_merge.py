@@ -37,7 +37,10 @@ _FREE = b"nobody"  # starts the cell's value while no merge runs
 
 
 class _UnconfirmedWrite(HbaseUnavailable):
-    """A merged row may still arrive, so no other merge may begin."""
+    """The put of a merged row has failed.
+
+    A merged row may still arrive, so no other merge may begin.
+    """
 
 
 @dataclass

@@ -1,4 +1,4 @@
-"""Says which polls a finished segment may have votes for, so that a count can skip the rest of a show."""
+"""Records the polls for which a finished segment may have votes, so that a count can skip the rest of a show."""
 
 from __future__ import annotations
 

@@ -16,7 +16,9 @@ from primetime.machines.ec2.resources.desired_state import Resource
 from primetime.topology.ec2_account import Vpc
 from primetime.topology.ec2_cluster import Cloud
 
-BALANCER_ADDRESSES, BALANCER_PREFIX = 8, 27  # AWS's minimum for each subnet of a load balancer
+# AWS's minimum for each subnet of a load balancer.
+BALANCER_ADDRESSES = 8
+BALANCER_PREFIX = 27
 # Targets of a default route that can serve hosts without public addresses. Only a NAT gateway is followed further.
 _WAYS_OUT = ("natGatewayId", "transitGatewayId", "networkInterfaceId", "instanceId", "coreNetworkArn")
 Plain = Mapping[str, Any]

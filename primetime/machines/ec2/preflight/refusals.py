@@ -31,7 +31,8 @@ from primetime.topology.ec2_cluster import CloudGroup
 
 KINDS_WITH_INSTANCES = {"template", "node", "group"}
 SOON_S = 10.0  # these checks are not worth a longer wait
-RULES, DEFAULT_RULES = ("vpc", "L-0EA8095F"), 60  # inbound rules of a security group
+RULES = ("vpc", "L-0EA8095F")  # inbound rules of a security group
+DEFAULT_RULES = 60
 NETWORKS = ("vpc", "L-F678F1CE")  # VPCs per region
 RESERVED_UNITS = ("elasticloadbalancing", "L-723DCCB6")  # at all network load balancers of a region; 0 by default
 _OTHER_SYSTEMS = re.compile(r"(?i)ubuntu|^(al20\d\d-|amzn|rhel|centos|rocky|almalinux|fedora|suse|windows)")
