@@ -95,7 +95,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
             "left": list(report.left),
             **({"kept": list(report.kept)} if report.kept else {}),
             "not_tried": [vars(left_out) for left_out in report.not_tried],
-            **({"plan": [vars(planned) for planned in report.plan]} if arguments.dry else {}),
+            **({"plan": [planned.to_json() for planned in report.plan]} if arguments.dry else {}),
         }
     )
     return converged.exit_code

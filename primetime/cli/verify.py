@@ -99,7 +99,7 @@ def _drift(topology: Topology, selection: Selection, console: Console) -> int:
         {
             **({"error": "\n".join(errors)} if errors else {}),
             "down": list(report.down),
-            "drift": [vars(planned) for planned, _ in drift.differing],
+            "drift": [planned.to_json() for planned, _ in drift.differing],
             "accepted": [
                 {"node": planned.node, "operation": planned.operation, "owner": by.owner, "until": str(by.until)}
                 for planned, by in drift.accepted

@@ -13,17 +13,19 @@ from pyinfra.api.command import PyinfraCommand
 from pyinfra.api.host import Host
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.dry_run.prediction import operation_name, text_of
+from primetime.converge.dry_run.prediction import text_of
 from primetime.converge.each_host import on_each
+from primetime.converge.engine.report import BASE_DEPLOY, name_in_deploy
 from primetime.converge.facts.fast_ssh import NamedLocalConnector
 from primetime.converge.guest import new_login
+from primetime.converge.operation_names import deploy_title
 from primetime.converge.project_code.state import ProjectState
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
 from primetime.drivers.ssh.site import LOCK
 
 LOGIN_ATTEMPTS = 4  # sshd refuses connections for a moment while it reloads
-OPERATION = "Base | Try a login after the change of sshd"
+OPERATION = name_in_deploy(BASE_DEPLOY, "Try a login after the change of sshd")
 _PROGRAM = program_beside(__file__, "login_guard.sh")
 
 
@@ -56,7 +58,7 @@ class LoginGuard:
             return False
         if self._state.is_plain:
             return not pyinfra_patches.full_name(self._state.ops[host][operation]).endswith(".server.reboot")
-        return "/etc/ssh/" in text_of(command) and not operation_name(self._state, operation).startswith("Base |")
+        return "/etc/ssh/" in text_of(command) and deploy_title(self._state, operation) != BASE_DEPLOY
 
     def _save(self, host: Host) -> None:
         """Also start a unit that restores the state when the converge's lock or connection ends without a login."""

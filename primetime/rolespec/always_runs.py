@@ -17,11 +17,11 @@ def is_declared(operation: str, groups: Iterable[str]) -> bool:
     return any(operation == entry or fnmatchcase(operation, entry) for entry in entries)
 
 
-def remedy(operations: Iterable[str]) -> str:
-    """The advice for such operations, with a line to copy."""
+def remedy(operations: Iterable[str], deploys: Iterable[str]) -> str:
+    """The advice for such operations, with a line to copy. `deploys` are the titles of their deploys."""
     names = list(dict.fromkeys(operations))
-    titles = sorted({name.partition(" | ")[0].lower() for name in names})
-    group = titles[0] if len(titles) == 1 and is_own(titles[0]) else "all"
+    roles = sorted({title.lower() for title in deploys})
+    group = roles[0] if len(roles) == 1 and is_own(roles[0]) else "all"
     operator = "+=" if ALWAYS_RUNS in group_data().get(group, {}) else "="
     line = f"{ALWAYS_RUNS} {operator} {json.dumps(names, ensure_ascii=False)}"
     return f"add a condition with _if, or add this line to group_data/{group}.py: {line}"

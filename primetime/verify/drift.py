@@ -102,7 +102,7 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: d
     used = set[AcceptedDrift]()
     written = set[tuple[str, str]]()  # (node, role) with a file that differs
     for planned in plan:
-        node_role = (planned.node, planned.operation.partition(" | ")[0])
+        node_role = (planned.node, planned.deploy)
         if planned.outcome == "same" or planned.follows or (_only_restarts(planned) and node_role in written):
             continue
         if planned.repeats and not any(each.covers(planned) and each.until >= today for each in exceptions):
@@ -123,11 +123,12 @@ def notes(plan: Sequence[Planned]) -> tuple[str, ...]:
     by_deploy: dict[str, dict[str, None]] = {}
     for planned in plan:
         if planned.repeats == "undeclared":
-            by_deploy.setdefault(planned.operation.partition(" | ")[0], {})[planned.operation] = None
-    return tuple(
-        f"every converge runs {plural(len(names), 'operation')} of {title} again: {always_runs.remedy(names)}"
-        for title, names in by_deploy.items()
-    )
+            by_deploy.setdefault(planned.deploy, {})[planned.operation] = None
+    sentences = []
+    for deploy, names in by_deploy.items():
+        remedy = always_runs.remedy(names, [deploy])
+        sentences.append(f"every converge runs {plural(len(names), 'operation')} of {deploy} again: {remedy}")
+    return tuple(sentences)
 
 
 def _only_restarts(planned: Planned) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from itertools import dropwhile
 
 from primetime.converge import ConvergeReport, converge
-from primetime.converge.engine.report import RoleError
+from primetime.converge.engine.report import Change, RoleError
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -101,16 +101,16 @@ def verify(
             return ConvergeReport(0, 0, (), (), role_errors=tuple(errors))
 
     with ThreadPoolExecutor(max_workers=1) as pool:
-        drift = pool.submit(dry_run)
-        results = run_checks(inventory, names, wanted, here, before_pytest=drift.result)
+        running_dry = pool.submit(dry_run)
+        results = run_checks(inventory, names, wanted, here, before_pytest=running_dry.result)
+    drift = running_dry.result()
     groups = {group for node in inventory.topology.nodes for group in node.groups}
-    results += [
-        each for each in drift_results(drift.result(), groups) if is_reported(each.role) or is_unreachable(each)
-    ]
-    results += [] if here or nodes else group_sizes(inventory, wanted)
-    plan = [each for each in drift.result().plan if is_reported(_role(each.operation.partition(" | ")[0], groups))]
-    advised = {operation.partition(" | ")[0] for _, operation in _differences(drift.result())}
-    plan = [each for each in plan if each.operation.partition(" | ")[0] not in advised]  # their failure has the list
+    results += [each for each in drift_results(drift, groups) if is_reported(each.role) or is_unreachable(each)]
+    if not (here or nodes):
+        results += group_sizes(inventory, wanted)
+    plan = [each for each in drift.plan if is_reported(_role(each.deploy, groups))]
+    advised = {difference.deploy for difference in _differences(drift)}
+    plan = [each for each in plan if each.deploy not in advised]  # their failure has the list
     advice = [f"{each.node}: {each.note}" for each in results if each.note]
     return replace(summarise(results), notes=(*notes(plan), *advice))
 
@@ -141,31 +141,31 @@ def drift_results(drift: ConvergeReport, groups: Collection[str]) -> list[Result
         )
         results.append(error)
     differences = _differences(drift)
-    repeating = [planned.operation for planned in drift.plan if planned.repeats == "undeclared"]
-    for host, operation in differences:
-        title, _, name = operation.partition(" | ")
-        role = _role(title, groups)
-        same = [other for _, other in differences if other.partition(" | ")[0] == title]
-        is_advised = role.partition("/")[0] not in BUILT_IN and operation == same[0]
-        same += [name for name in repeating if name.partition(" | ")[0] == title]  # one line must cover both
-        why = f"if a converge does not end this, {always_runs.remedy(same)}" if is_advised else ""
-        results.append(Result(host, role, f"{IN_SYNC}: {name or operation}", False, why))
+    repeating = [planned for planned in drift.plan if planned.repeats == "undeclared"]
+    for difference in differences:
+        deploy = difference.deploy
+        role = _role(deploy, groups)
+        of_deploy = [other.operation for other in differences if other.deploy == deploy]
+        is_advised = role.partition("/")[0] not in BUILT_IN and difference.operation == of_deploy[0]
+        of_deploy += [other.operation for other in repeating if other.deploy == deploy]  # one line must cover both
+        why = f"if a converge does not end this, {always_runs.remedy(of_deploy, [deploy])}" if is_advised else ""
+        results.append(Result(difference.host, role, f"{IN_SYNC}: {difference.step}", False, why))
     uncompared = sum(bool(planned.repeats) for planned in drift.plan) + len(drift.role_errors)
     return results + [Result("", BASE, IN_SYNC, True)] * (drift.operations - len(differences) - uncompared)
 
 
-def _differences(drift: ConvergeReport) -> list[tuple[str, str]]:
+def _differences(drift: ConvergeReport) -> list[Change]:
     """The changes, without operations that always run and those that only follow them.
 
     After such an operation, the dry run leaves most outcomes open. Those with something to do already are differences.
     """
-    differences = list(drift.changes)
+    differences = list(drift.changes_with_deploys)
     for planned in dropwhile(lambda planned: not planned.repeats, drift.plan):
         is_drift = not (planned.repeats or planned.follows)
         if planned.outcome == "changes" and not is_drift:
-            differences.remove((planned.node, planned.operation))
+            differences.remove(planned.as_change())
         elif planned.outcome == "depends" and is_drift:
-            differences.append((planned.node, planned.operation))
+            differences.append(planned.as_change())
     return differences
 
 

@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Literal
 
 from primetime.converge import ConvergeReport, Failure
+from primetime.converge.engine.report import name_in_deploy
 from primetime.core import notices
 from primetime.core.masking import masked
 from primetime.core.waiting import attempts, load_factor
@@ -80,7 +81,7 @@ def _titles(spec: NodeSpec, report: ConvergeReport) -> dict[str, str]:
     """The host's services → the beginning of the names of their role's operations."""
     units = [(unit, "") for name, unit in report.services if name == spec.name]
     for group, cls in settings_classes().items():
-        units += [(unit, f"{role(group).capitalize()} | ") for unit in cls.services if group in spec.groups]
+        units += [(unit, name_in_deploy(role(group).capitalize(), "")) for unit in cls.services if group in spec.groups]
     titles = {unit.removesuffix(".service"): title for unit, title in units}
     return {unit: title for unit, title in titles.items() if unit != "ssh"}  # a server's owner decides how sshd starts
 

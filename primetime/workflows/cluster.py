@@ -139,7 +139,7 @@ def _awaits_converge(topology: Topology, inventory: Inventory) -> bool:
             report = converge(topology, dry=True, limit=collectors)
     except PrimetimeError:
         return False
-    return any(operation.startswith("Collector |") for _, operation in report.changes)
+    return any(change.deploy == "Collector" for change in report.changes_with_deploys)
 
 
 @pinning

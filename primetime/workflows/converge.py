@@ -109,7 +109,7 @@ def converge(
         nodes = ", ".join(sorted({failure.host for failure in report.errors}))
         notifications.announce(topology, "ChangeFailed", f"A converge failed on {nodes}")
     if save and not report.errors:
-        saved_plan.save(Path(save), topology.file, [vars(planned) for planned in report.plan])
+        saved_plan.save(Path(save), topology.file, [planned.to_json() for planned in report.plan])
     return converged
 
 

@@ -11,13 +11,15 @@ from pyinfra.api.state import State
 
 from primetime.converge.dry_run import differences
 from primetime.converge.dry_run.differences import Masks
-from primetime.converge.dry_run.prediction import Prediction, operation_name
+from primetime.converge.dry_run.prediction import Prediction
 from primetime.converge.each_host import on_each
+from primetime.converge.engine.report import Change
+from primetime.converge.operation_names import deploy_title, operation_name
 
 
-def changes(predictions: Sequence[Prediction]) -> list[tuple[str, str]]:
-    """(host, operation name) of operations that will change something, in execution order."""
-    return [(each.host, each.operation) for each in predictions if each.outcome == "changes"]
+def changes(predictions: Sequence[Prediction]) -> list[Change]:
+    """The operations that will change something, in execution order."""
+    return [Change(each.host, each.operation, each.deploy) for each in predictions if each.outcome == "changes"]
 
 
 def planned_operations(state: State, predictions: Sequence[Prediction], masks: Masks) -> list[dict[str, Any]]:
@@ -40,6 +42,7 @@ def planned_operations(state: State, predictions: Sequence[Prediction], masks: M
         {
             "node": each.host,
             "operation": each.operation,
+            "deploy": each.deploy,
             "outcome": each.outcome,
             "on": each.on,
             "follows": each.follows,
@@ -52,14 +55,14 @@ def planned_operations(state: State, predictions: Sequence[Prediction], masks: M
     ]
 
 
-def performed_changes(state: State) -> list[tuple[str, str]]:
-    """(host, operation name) of operations that changed something, in execution order."""
+def performed_changes(state: State) -> list[Change]:
+    """The operations that changed something, in execution order."""
     nested = defaultdict[tuple[Host, str | None], list[str]](list)
     for host, operations in state.ops.items():
         for op_hash, data in operations.items():
             nested[host, data.parent_op_hash].append(op_hash)
     return [
-        (host.name, operation_name(state, op_hash))
+        Change(host.name, operation_name(state, op_hash), deploy_title(state, op_hash))
         for outer in state.get_op_order()
         for host in state.inventory
         for op_hash in (outer, *nested[host, outer])

@@ -22,6 +22,7 @@ from pyinfra.api.state import State, StateOperationHostData
 from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.footprint import Footprint, may_change
 from primetime.converge.each_host import on_each
+from primetime.converge.operation_names import deploy_title, operation_name
 from primetime.rolespec.dependencies import needing
 
 Outcome = Literal["changes", "depends", "same"]
@@ -32,7 +33,8 @@ MAX_BRANCHES = 64  # combinations to try for an `_if`; with more, the outcome is
 class Prediction:
     """The predicted outcome of an operation on a host. With `depends`, `on` names the operation that decides.
 
-    An operation that `follows` has nothing to do unless an earlier one changes something. `repeats` is as in Planned.
+    An operation that `follows` has nothing to do unless an earlier one changes something. `repeats` and `deploy`
+    are as in Planned.
     """
 
     host: str
@@ -42,6 +44,7 @@ class Prediction:
     follows: bool = False
     commands: tuple[PyinfraCommand, ...] = field(default=(), repr=False)
     repeats: str = ""
+    deploy: str = ""
 
 
 @dataclass(frozen=True)
@@ -120,9 +123,11 @@ class Predictor:
         )
 
     def _predict(self, host: Host, op_hash: str, evaluated: Evaluation | None) -> Prediction:
-        name, part = operation_name(self._state, op_hash), self._parts[op_hash]
+        name = operation_name(self._state, op_hash)
+        deploy = deploy_title(self._state, op_hash)
+        part = self._parts[op_hash]
         if evaluated is None:
-            return Prediction(host.name, name, "same")
+            return Prediction(host.name, name, "same", deploy=deploy)
         commands = evaluated.commands
         on = evaluated.deciding or self._depends_on(host, part, fact_commands(host, op_hash), commands)
         outcome: Outcome = "depends" if on else "changes" if commands else "same"
@@ -133,7 +138,7 @@ class Predictor:
         own = {(host.name, text_of(command)) for command in commands if not isinstance(command, FunctionCommand)}
         follows = (outcome == "depends" and own <= self._planned) or not evaluated.runs_alone
         self._planned |= own
-        return Prediction(host.name, name, outcome, on, follows, commands, evaluated.repeats)
+        return Prediction(host.name, name, outcome, on, follows, commands, evaluated.repeats, deploy)
 
     def _holds_without_changes(self, conditions: Sequence[Callable[[], bool]]) -> bool:
         """Whether `_if` would hold if no earlier operation changed anything."""
@@ -207,8 +212,3 @@ def conditions_of(data: StateOperationHostData) -> list[Callable[[], bool]]:
     """The conditions of an operation's `_if`."""
     found = data.global_arguments.get("_if") or []
     return found if isinstance(found, list) else [found]
-
-
-def operation_name(state: State, op_hash: str) -> str:
-    """The name of an operation, such as `Redis | Write redis.conf`."""
-    return ", ".join(sorted(state.get_op_meta(op_hash).names))

@@ -12,13 +12,14 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import StateStage
 
 from primetime.converge.dry_run.plan import changes
-from primetime.converge.dry_run.prediction import Prediction, operation_name
+from primetime.converge.dry_run.prediction import Prediction
 from primetime.converge.engine import installation, scheduler
 from primetime.converge.engine.member_step import MemberStep
 from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.skip_dependents import Dependants
 from primetime.converge.guest import ServerSafetyNet
 from primetime.converge.login_guard import LoginGuard
+from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code import running
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal.operations import Removals

@@ -14,6 +14,7 @@ from pyinfra.api.state import BaseStateCallback, State
 
 from primetime.converge.engine import eta
 from primetime.converge.engine.skip_dependents import fails_host
+from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.mistakes import describe
 from primetime.core.errors import PrimetimeError
 
@@ -37,7 +38,7 @@ class ProgressTracker(BaseStateCallback):
 
     def expect(self, state: State, order: Iterable[str], possible: frozenset[str]) -> None:
         """Announce the operations of a run. `possible` has the names of those that may change something."""
-        names = [_name(state, op_hash) for op_hash in order]
+        names = [operation_name(state, op_hash) for op_hash in order]
         self._expected = len(names)
         self._estimator.expect(names, possible)
 
@@ -46,7 +47,7 @@ class ProgressTracker(BaseStateCallback):
         eta.save_durations(self._estimator.took)
 
     def operation_start(self, state: State, op_hash: str) -> None:  # type: ignore[override]
-        name = _name(state, op_hash)
+        name = operation_name(state, op_hash)
         self._estimator.begin(name)
         self._running.append(name)
         self._print_step(name)
@@ -69,7 +70,7 @@ class ProgressTracker(BaseStateCallback):
             self._failing.append((host, op_hash))
 
     def operation_end(self, state: State, op_hash: str) -> None:  # type: ignore[override]
-        name = _name(state, op_hash)
+        name = operation_name(state, op_hash)
         self.collect_failures(state, op_hash)
         self.note_unreachable(state, name, op_hash)
         self._estimator.end(name)
@@ -89,7 +90,7 @@ class ProgressTracker(BaseStateCallback):
             data = state.ops[host].get(op_hash)
             meta = data.operation_meta if data else None
             output = (meta.stderr_lines or meta.stdout_lines) if meta and meta.is_complete() else []
-            self.note_failure(host, _name(state, op_hash), output)
+            self.note_failure(host, operation_name(state, op_hash), output)
 
     def note_unreachable(self, state: State, during: str, op_hash: str = "") -> None:
         """Record hosts that failed outside of an operation, because they were unreachable."""
@@ -127,7 +128,3 @@ class LastErrors(logging.Handler):
 
     def lines_of(self, host: str) -> list[str]:
         return list(self._errors[host])
-
-
-def _name(state: State, op_hash: str) -> str:
-    return ", ".join(sorted(state.get_op_meta(op_hash).names))

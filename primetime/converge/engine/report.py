@@ -4,16 +4,50 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from primetime.core.errors import HostRefusal
 
+BASE_DEPLOY = "Base"  # the title of the role that every host has
 BEGINS = {"begins": True}  # the runner is past its refusals, and changes the hosts when its input is closed
+SEPARATOR = " | "  # pyinfra's, between the title of a deploy and the name of its operation
+
+
+def name_in_deploy(deploy: str, step: str) -> str:
+    """The displayed name of a step that primetime reports as if pyinfra had run it in a deploy."""
+    return f"{deploy}{SEPARATOR}{step}"
+
+
+def split_name(name: str) -> tuple[str, str]:
+    """(title of the outermost deploy, the rest), for a name from pyinfra or from `--json`, which have nothing else.
+
+    A team may also write the separator itself, in a title or in a name such as `nginx | install`. An operation with
+    neither a deploy nor a separator is its own deploy.
+    """
+    deploy, _, step = name.partition(SEPARATOR)
+    return deploy, step
 
 
 def refusal(reasons: Sequence[HostRefusal]) -> str:
     """The message of a converge that is refused."""
     return "\n".join(["this change cannot be applied, and nothing was touched:", *map(str, reasons)])
+
+
+class Change(NamedTuple):
+    """An operation that has changed a host, or would. `deploy` is the title of its outermost deploy."""
+
+    host: str
+    operation: str
+    deploy: str
+
+    @classmethod
+    def in_base(cls, host: str, step: str) -> Change:
+        return cls(host, name_in_deploy(BASE_DEPLOY, step), BASE_DEPLOY)
+
+    @property
+    def step(self) -> str:
+        """The name to show beside the role."""
+        return self.operation.removeprefix(f"{self.deploy}{SEPARATOR}") or self.operation
 
 
 @dataclass(frozen=True)
@@ -56,6 +90,7 @@ class Planned:
     `outcome`: `changes`, `same`, or `depends` if the earlier operation `on` decides. An operation that `follows` runs
     only after an earlier change. `files` are diffs, `services` are actions such as `restart primetime-redis`.
     `repeats` is `declared` or `undeclared` for a project's operation that runs in every converge, and is no drift.
+    `deploy` is as in Change.
     """
 
     node: str
@@ -67,6 +102,7 @@ class Planned:
     services: tuple[str, ...] = ()
     digest: str = ""  # of its commands, and of its files as declared and as on the host
     repeats: str = ""
+    deploy: str = ""
 
     def __str__(self) -> str:
         if self.repeats:
@@ -74,6 +110,13 @@ class Planned:
         if self.outcome == "depends":
             return f"may change {self.describe(f'depends on: {self.on}' if self.on else '')}"
         return f"{'no change' if self.outcome == 'same' else 'would change'} {self.describe()}"
+
+    def as_change(self) -> Change:
+        return Change(self.node, self.operation, self.deploy)
+
+    def to_json(self) -> dict[str, Any]:
+        """The released fields, for `--json` and for a saved plan."""
+        return {name: value for name, value in vars(self).items() if name != "deploy"}
 
     def describe(self, remark: str = "") -> str:
         """The node and name of the operation, with its services and diffs."""
@@ -90,6 +133,7 @@ class ConvergeReport:
     the `failures`. `left` has the `node`, `role` and `path` of data that removed roles have left. `always_runs` are
     the `changes` that the project has declared in `primetime_always_runs`. `services` are the (host, service) that
     the project's operations keep running. `kept` has the `node`, `path` and `reason` of what removals leave alone.
+    `changes_with_deploys` are the `changes` as (host, operation, deploy), with the title of the outermost deploy.
     """
 
     changed: int
@@ -104,6 +148,7 @@ class ConvergeReport:
     role_errors: tuple[RoleError, ...] = ()
     services: tuple[tuple[str, str], ...] = ()
     kept: tuple[Mapping[str, str], ...] = ()
+    changes_with_deploys: tuple[Change, ...] = ()
 
     @property
     def errors(self) -> list[Failure]:

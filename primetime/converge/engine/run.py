@@ -13,7 +13,16 @@ from pathlib import Path
 from typing import IO, Any, NamedTuple
 
 from primetime.converge.engine.recording import Recording
-from primetime.converge.engine.report import BEGINS, ConvergeReport, Failure, NotTried, Planned, RoleError, refusal
+from primetime.converge.engine.report import (
+    BEGINS,
+    Change,
+    ConvergeReport,
+    Failure,
+    NotTried,
+    Planned,
+    RoleError,
+    refusal,
+)
 from primetime.core import first_change, host_knowledge, notices, ssh_logins
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.paths import REPO, child_environment
@@ -131,12 +140,13 @@ def converge(
     refused += map(HostRefusal._make, result["refused"])
     if refused and listed:
         raise NotAsDeclared(refusal(refused))
-    changes = [(host, operation) for host, operation in result["changes"]]
-    changes += [(host, f"Base | {reason}") for host, reason in refused]
+    changes = [Change(*change) for change in result["changes"]]
+    changes += [Change.in_base(host, reason) for host, reason in refused]
     report = ConvergeReport(
         changed=len(changes),
         operations=result["operations"] + len(refused),
-        changes=tuple(changes),
+        changes=tuple((change.host, change.operation) for change in changes),
+        changes_with_deploys=tuple(changes),
         down=tuple(result["down"]),
         left=tuple(result["left"]),
         kept=tuple(result["kept"]),
@@ -163,6 +173,7 @@ def converge(
         changed=report.changed + rest.changed,
         operations=report.operations + rest.operations,
         changes=report.changes + rest.changes,
+        changes_with_deploys=report.changes_with_deploys + rest.changes_with_deploys,
     )
 
 

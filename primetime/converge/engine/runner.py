@@ -39,7 +39,7 @@ from primetime.converge.engine.execution import Execution  # noqa: E402
 from primetime.converge.engine.member_step import MemberStep  # noqa: E402
 from primetime.converge.engine.messages import Messages  # noqa: E402
 from primetime.converge.engine.progress import ProgressTracker  # noqa: E402
-from primetime.converge.engine.report import BEGINS, refusal  # noqa: E402
+from primetime.converge.engine.report import BEGINS, Planned, refusal  # noqa: E402
 from primetime.converge.engine.skip_dependents import Dependants, parts_of  # noqa: E402
 from primetime.converge.engine.working_folder import working_folder  # noqa: E402
 from primetime.converge.facts import fast_ssh  # noqa: E402
@@ -197,7 +197,9 @@ def _converge(
     wanted = changes(predictions)
     plan = planned_operations(state, predictions, Masks(lambda: _secrets(inventory.topology))) if needs_plan else []
     if arguments.plan:
-        saved_plan.require_same(Path(arguments.plan), inventory.topology.file, plan)
+        saved_plan.require_same(
+            Path(arguments.plan), inventory.topology.file, [Planned(**each).to_json() for each in plan]
+        )
     others = f"; the project has {number - len(predictions)} more" if state.project_order and not needs_plan else ""
     messages.send({"progress": f"{len(wanted)} of {len(predictions)} operations will change something{others}"})
     undone: list[dict[str, str]] = []
@@ -217,7 +219,7 @@ def _converge(
     return {
         "operations": number,
         "changes": changed,
-        "always_runs": repetition.declared_among(changed, state),
+        "always_runs": repetition.declared_among([change[:2] for change in changed], state),
         "services": services.kept_running(state),
         "role_errors": state.role_errors,
         "warnings": [*state.warnings, *masked_secrets.list_warnings()],

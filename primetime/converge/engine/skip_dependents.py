@@ -19,6 +19,7 @@ from pyinfra.context import ctx_host
 
 from primetime.converge.dry_run.prediction import conditions_of
 from primetime.converge.engine.report import NotTried
+from primetime.converge.operation_names import deploy_title, step_name
 from primetime.converge.project_code.state import is_of_project
 from primetime.rolespec.dependencies import daemons, has_no_service, label, needing, role
 from primetime.rolespec.settings import settings_classes
@@ -85,8 +86,8 @@ class Dependants(BaseStateCallback):
                 continue
             if part in parts and state.get_op_meta(op_hash).global_arguments["_serial"]:
                 for host in self._skip(state, failed, {op_hash}):
-                    name = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[2]
-                    self.not_tried.append(NotTried(host.name, f"{label(part)}: {name}", because))
+                    step = step_name(state, op_hash)
+                    self.not_tried.append(NotTried(host.name, f"{label(part)}: {step}", because))
 
     def _skip_dependants(self, state: State, failed: Host, parts: set[str], because: str) -> None:
         every = set(self.parts.values())
@@ -135,10 +136,12 @@ def _is_pending(state: State, host: Host, op_hash: str) -> bool:
 
 def parts_of(state: State) -> dict[str, str]:
     """All operations in order, each with its part: a service, or `hbase_tables`."""
-    by_deploy, parts = _parts_by_deploy(), {}
+    by_deploy = _parts_by_deploy()
+    parts = {}
     for op_hash in state.get_op_order():
-        deploy = next(iter(state.get_op_meta(op_hash).names)).partition(" | ")[0]
-        parts[op_hash] = by_deploy.get(deploy, deploy.lower() if deploy.lower() in settings_classes() else deploy)
+        deploy = deploy_title(state, op_hash)
+        is_group = deploy.lower() in settings_classes()
+        parts[op_hash] = by_deploy.get(deploy, deploy.lower() if is_group else deploy)
     return parts
 
 

@@ -11,14 +11,15 @@ from pyinfra.facts.deb import DebPackages
 
 from primetime.artifacts import debs
 from primetime.converge.each_host import on_each
+from primetime.converge.engine.report import Change
 from primetime.converge.operations import install_debs
 from primetime.rolespec import local_packages, project_variables
 
 OPERATION = "Install the packages of all roles from the controlling machine's cache"  # of base
 
 
-def install(state: State) -> list[tuple[str, str]]:
-    """Returns (host, operation) for each change. After a failure, that operation tries again and reports it."""
+def install(state: State) -> list[Change]:
+    """Returns the changes. After a failure, that operation tries again and reports it."""
 
     def install_on(host: Host) -> bool:
         root = project_variables.own(host.data, "image_root")
@@ -29,4 +30,4 @@ def install(state: State) -> list[tuple[str, str]]:
         return all(command.execute(state, host, {}) for command in install_debs._inner(wanted, root))
 
     results = on_each(state.inventory.get_active_hosts(), install_on)
-    return [(host.name, f"Base | {OPERATION}") for host, has_changed in results.items() if has_changed]
+    return [Change.in_base(host.name, OPERATION) for host, has_changed in results.items() if has_changed]

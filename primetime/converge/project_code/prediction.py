@@ -16,9 +16,9 @@ from primetime.converge.dry_run.prediction import (
     Predictor,
     conditions_of,
     fact_commands,
-    operation_name,
 )
 from primetime.converge.masked_secrets import MaskedSecret
+from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code import repetition
 from primetime.converge.project_code.mistakes import describe
 from primetime.converge.project_code.state import ProjectState

@@ -8,7 +8,8 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.dry_run.prediction import conditions_of, fact_commands, operation_name
+from primetime.converge.dry_run.prediction import conditions_of, fact_commands
+from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.state import ProjectState
 from primetime.rolespec import always_runs
 from primetime.rolespec.project_variables import GROUP_FILE

@@ -13,10 +13,10 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.dry_run.prediction import operation_name
 from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.scheduler import waits_for
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
+from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.mistakes import describe
 from primetime.converge.project_code.state import ProjectState
 from primetime.core.errors import PrimetimeError

@@ -16,7 +16,7 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
-from primetime.converge.dry_run.prediction import operation_name
+from primetime.converge.operation_names import deploy_title
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import folders
 from primetime.converge.removal.record import UNITS, Record, Resources, is_within_any
@@ -69,7 +69,7 @@ def declarations_of(state: State, host: Host, before: Record, query: Callable[[s
         if op_hash not in state.ops[host]:
             continue
         function, arguments = pyinfra_patches.call_of(state.ops[host][op_hash])
-        title = operation_name(state, op_hash).partition(" | ")[0]
+        title = deploy_title(state, op_hash)
         group = role_of[op_hash] if role_of.get(op_hash) in without_service else groups.get(title, role_of.get(op_hash))
         is_content = group in without_service and function in _FILE_OPERATIONS
         is_content = is_content and not is_within_any(str(arguments.get("dest")), data_folders)

@@ -88,7 +88,7 @@ def outcomes(folder: Path, setting: str = "a") -> dict[str, str]:
     state.set_stage(StateStage.Execute)
     (folder / "late").touch()  # so that its removal does not fail
     run_ops(state, parts_of(state))
-    done = {operation for _, operation in performed_changes(state)}
+    done = {change.operation for change in performed_changes(state)}
     assert not state.failed_hosts
     assert [name for name in done if said[name] == "same"] == []
     assert [name for name, outcome in said.items() if outcome == "changes" and name not in done] == []

@@ -24,7 +24,7 @@ def dry_run(state, **options):
     found = [each for each in ProjectPredictor(state, parts_of(state), **options).predict() if each.host == "a"]
     plan = tuple(Planned(**each) for each in planned_operations(state, found, Masks(list)))
     errors = tuple(error for error in state.role_errors if error.host == "a")
-    return ConvergeReport(0, len(plan), tuple(changes(found)), (), plan=plan, role_errors=errors)
+    return ConvergeReport(0, len(plan), (), (), plan=plan, role_errors=errors, changes_with_deploys=(*changes(found),))
 
 
 def failed(report):
@@ -52,6 +52,31 @@ def test_an_operation_that_always_runs_is_a_note(project, line):
 )
 def test_it_hides_no_drift(project, line):
     assert failed(dry_run(prepared(project, SHELL, line))) == [("trial", "Missing")]
+
+
+def in_deploy(title, line):
+    return f'from pyinfra.api import deploy\ndeploy("{title}")(lambda: {line})()'
+
+
+@pytest.mark.parametrize(
+    ("line", "role", "step"),
+    [
+        (in_deploy("Any title", MISSING), "any", "Missing"),
+        (in_deploy("Web | site", MISSING), "web", "site | Missing"),
+        (in_deploy("Outer", f'deploy("Inner")(lambda: {MISSING})()'), "outer", "Inner | Missing"),
+        (MISSING.replace("Missing", "nginx | install"), "nginx", "install"),
+        (MISSING.replace("Missing", "Install nginx"), "install", "Install nginx"),
+    ],
+)
+def test_a_difference_has_the_role_of_its_outermost_title(project, line, role, step):
+    project.write("deploy.py", HEAD + line)
+    assert failed(dry_run(prepared(project, 'files.directory("roles")'))) == [(role, step)]
+
+
+def test_a_plan_has_only_the_released_fields_in_json(project):
+    [planned] = dry_run(prepared(project, MISSING)).plan
+    released = ["node", "operation", "outcome", "on", "follows", "files", "services", "digest", "repeats"]
+    assert (planned.deploy, list(planned.to_json())) == ("Trial", released)
 
 
 def test_no_change_after_its_own_converge_keeps_a_member_out_of_service(project):

@@ -141,6 +141,14 @@ def test_only_the_guard_takes_a_cluster_s_lock() -> None:
     }
 
 
+def test_the_name_of_an_operation_is_split_only_where_it_enters() -> None:
+    """All other code gets its deploy as a field."""
+    cutting = r"""(partition|split|startswith)\((SEPARATOR\)|f?["'][^"']* \| ?["'])"""
+    assert files_with(cutting) == {"converge/engine/report.py"}
+    readers = {"converge/operation_names.py", "project/role_matrix/steps.py"}  # of pyinfra's state, and of --json
+    assert files_with(r"(?<!def )\bsplit_name\(") == readers
+
+
 def test_fewer_than_50_lines_ask_for_the_provider() -> None:
     """Work that differs belongs behind Provider, Locator or ClusterState. Vagrant's providers are another matter."""
     asks = r"\.can\(Ability|(?<!for )\bprovider (==|!=|in) |(if|and|or|not) [\w.]*topology\.(servers|region)\b"

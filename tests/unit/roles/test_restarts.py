@@ -17,7 +17,8 @@ from pyinfra.api.state import State
 from pyinfra.connectors.util import CommandOutput, OutputLine
 from pyinfra.context import ctx_host
 
-from primetime.converge.dry_run.prediction import conditions_of, operation_name, text_of
+from primetime.converge.dry_run.prediction import conditions_of, text_of
+from primetime.converge.operation_names import operation_name
 from primetime.converge.pyinfra_patches import call_of, pretend_done
 from primetime.converge.restart import UNITS
 from tests.support.hosts.every_role import declare_every_role, prepared

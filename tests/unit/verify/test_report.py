@@ -1,7 +1,7 @@
 """Failed checks that another failure explains are reported as its consequences."""
 
 from primetime.converge import ConvergeReport
-from primetime.converge.engine.report import Failure
+from primetime.converge.engine.report import Change, Failure
 from primetime.verify.run import Finding, drift_results, summarise
 from primetime.verify.runner import SSH_CHECK, Result
 
@@ -65,8 +65,10 @@ def test_a_stopped_sshd_is_reported_although_the_open_connection_works() -> None
 
 
 def test_drift_is_reported_with_the_role_of_its_daemon() -> None:
-    changes = (("s", "Base | Keep sshd"), ("s", "HBase tables | Make them"), ("s", "HDFS NameNode | Write it"))
-    report = summarise(drift_results(ConvergeReport(3, 10, changes, ()), ["hdfs", "hdfs_namenode", "hbase", "base"]))
+    steps = {"Base": "Keep sshd", "HBase tables": "Make them", "HDFS NameNode": "Write it"}
+    changes = tuple(Change("s", f"{deploy} | {step}", deploy) for deploy, step in steps.items())
+    drift = ConvergeReport(3, 10, (), (), changes_with_deploys=changes)
+    report = summarise(drift_results(drift, ["hdfs", "hdfs_namenode", "hbase", "base"]))
     assert [(b.role, b.check) for b in report.failed] == [
         ("base", "matches the declaration: Keep sshd"),
         ("hbase", "matches the declaration: Make them"),
