@@ -8,7 +8,7 @@ import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
@@ -43,14 +43,14 @@ class Runner(NamedTuple):
 @contextmanager
 def start_runner() -> Iterator[Runner]:
     """Start the process for a converge of a loaded topology. Its imports take a second, in which hosts can boot."""
-    command, pipe = dies_with_parent([sys.executable, "-m", "primetime.converge.engine.runner"]), subprocess.PIPE
+    command = dies_with_parent([sys.executable, "-m", "primetime.converge.engine.startup"])
     with (
         tempfile.TemporaryFile("w+") as log,
         subprocess.Popen(
             command,
             cwd=REPO,
-            stdin=pipe,
-            stdout=pipe,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
             stderr=log,
             text=True,
             env=child_environment() | ssh_logins.lend(),
@@ -93,56 +93,122 @@ def converge(
     With `confine_errors`, a dry run goes on after an error in a project's code, and reports it in `role_errors`.
     """
     declared = load(topology) if isinstance(topology, str) else topology
-    refused = []
-    if declared.can(Ability.RUN_HERE):
-        refused = [*host_differences.unchangeable(declared, limit), *host_differences.too_small(declared, limit)]
-    if refused and (listed or not dry):
+    request = _Request(dry, limit, here, plan, purge, use_cache, confine_errors)
+    may_refuse = listed or not dry
+    refused = _refusals_of_local_hosts(declared, limit)
+    if refused and may_refuse:
         raise NotAsDeclared(refusal(refused))
-    arguments = [absolute(declared.given), handover.encode(declared)]
-    arguments += [*(["--dry"] if dry else []), *(["--purge"] if purge else [])]
-    arguments += ["--limit", ",".join(limit)] if limit else []
-    arguments += [] if use_cache else ["--no-cache"]
-    arguments += ["--confine-errors"] if dry and confine_errors else []
-    arguments += ["--here", here] if here else []
-    arguments += ["--plan", str(Path(plan).resolve())] if plan else []
-    with nullcontext(runner) if runner else start_runner() as (process, log):
+    arguments = request.arguments(declared)
+    with nullcontext(runner) if runner else start_runner() as started:
         recording = None if dry or here else Recording(declared, limit)
-        if not here and (listed or not dry):  # while the runner imports pyinfra
-            from primetime.inventory import lowered_limits  # imported late: slow
-
-            lowered_limits.confirm(declared, limit, dry=dry, yes=bool(plan))
-        assert process.stdin is not None and process.stdout is not None
-        with suppress(BrokenPipeError):  # if it has ended, its log has the reason
-            print(json.dumps(arguments), file=process.stdin, flush=True)
-        result = _follow(process.stdout, progress, output or progress)
-        if result == BEGINS:
-            first_change.announce(declared.name)
-        if result == BEGINS and recording:
-            recording.begin()
-        with suppress(BrokenPipeError):
-            process.stdin.close()  # lets it go on
-        if result == BEGINS:
-            result = _follow(process.stdout, progress, output or progress)
-        process.wait()
+        if may_refuse and not here:
+            _confirm_lowered_limits(declared, request)  # while the runner imports pyinfra
+        result = _run(started, arguments, declared, recording, progress, output or progress)
         if not dry:
             host_knowledge.forget()  # roles write records
         if result is None:
-            raise PrimetimeError(
-                f"converge of {declared.given} was aborted (exit code {process.returncode}):\n{_tail(log)}"
-            )
-    if "error" in result:
-        kinds: dict[int, type[PrimetimeError]] = {
-            cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
-        }
-        raise kinds[result["exit_code"]](result["error"], result.get("hint", ""))
+            raise _aborted_error(started, declared)
+    _raise_error_of(result)
     for warning in result["warnings"]:
         notices.send(f"warning: {warning}")
     refused += map(HostRefusal._make, result["refused"])
     if refused and listed:
         raise NotAsDeclared(refusal(refused))
+    report = _report_of(result, refused)
+    if recording and not result["later_steps"]:
+        recording.end(report)
+    if not result["later_steps"] or report.failures:
+        return report
+    return _apply_later_steps(declared, request, report, result["later_steps"], progress, output)
+
+
+@dataclass(frozen=True)
+class _Request:
+    """The options of `converge` that the runner gets."""
+
+    dry: bool
+    limit: Sequence[str]
+    here: str
+    plan: str
+    purge: bool
+    use_cache: bool
+    confine_errors: bool
+
+    def arguments(self, topology: Topology) -> list[str]:
+        arguments = [absolute(topology.given), handover.encode(topology)]
+        if self.dry:
+            arguments.append("--dry")
+        if self.purge:
+            arguments.append("--purge")
+        if self.limit:
+            arguments += ["--limit", ",".join(self.limit)]
+        if not self.use_cache:
+            arguments.append("--no-cache")
+        if self.dry and self.confine_errors:
+            arguments.append("--confine-errors")
+        if self.here:
+            arguments += ["--here", self.here]
+        if self.plan:
+            arguments += ["--plan", str(Path(self.plan).resolve())]
+        return arguments
+
+
+def _refusals_of_local_hosts(topology: Topology, limit: Sequence[str]) -> list[HostRefusal]:
+    if not topology.can(Ability.RUN_HERE):
+        return []
+    return [*host_differences.unchangeable(topology, limit), *host_differences.too_small(topology, limit)]
+
+
+def _confirm_lowered_limits(topology: Topology, request: _Request) -> None:
+    from primetime.inventory import lowered_limits  # imported late: slow
+
+    lowered_limits.confirm(topology, request.limit, dry=request.dry, yes=bool(request.plan))
+
+
+def _run(
+    runner: Runner,
+    arguments: list[str],
+    topology: Topology,
+    recording: Recording | None,
+    progress: Progress,
+    output: Progress,
+) -> dict[str, Any] | None:
+    """Follow the runner to its end. Returns its result, or None if it has sent none."""
+    process = runner.process
+    assert process.stdin is not None and process.stdout is not None
+    with suppress(BrokenPipeError):  # if it has ended, its log has the reason
+        print(json.dumps(arguments), file=process.stdin, flush=True)
+    result = _follow(process.stdout, progress, output)
+    begins = result == BEGINS
+    if begins:
+        first_change.announce(topology.name)
+        if recording:
+            recording.begin()
+    with suppress(BrokenPipeError):
+        process.stdin.close()  # lets it go on
+    if begins:
+        result = _follow(process.stdout, progress, output)
+    process.wait()
+    return result
+
+
+def _aborted_error(runner: Runner, topology: Topology) -> PrimetimeError:
+    exit_code = runner.process.returncode
+    return PrimetimeError(f"converge of {topology.given} was aborted (exit code {exit_code}):\n{_tail(runner.log)}")
+
+
+def _raise_error_of(result: dict[str, Any]) -> None:
+    if "error" in result:
+        kinds: dict[int, type[PrimetimeError]] = {
+            cls.exit_code: cls for cls in (PrimetimeError, UsageError, NotAsDeclared)
+        }
+        raise kinds[result["exit_code"]](result["error"], result.get("hint", ""))
+
+
+def _report_of(result: dict[str, Any], refused: list[HostRefusal]) -> ConvergeReport:
     changes = [Change(*change) for change in result["changes"]]
     changes += [Change.in_base(host, reason) for host, reason in refused]
-    report = ConvergeReport(
+    return ConvergeReport(
         changed=len(changes),
         operations=result["operations"] + len(refused),
         changes=tuple((change.host, change.operation) for change in changes),
@@ -157,23 +223,37 @@ def converge(
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
         plan=tuple(Planned(**planned) for planned in result["plan"]),
     )
-    if recording and not result["later_steps"]:
-        recording.end(report)
-    if not result["later_steps"] or report.failures:
-        return report
-    later = "; then ".join(result["later_steps"])
-    if dry:
+
+
+def _apply_later_steps(
+    topology: Topology,
+    request: _Request,
+    first: ConvergeReport,
+    steps: list[str],
+    progress: Progress,
+    output: Progress | None,
+) -> ConvergeReport:
+    """Go on with a change of the store's members. Returns the report of all its steps."""
+    later = "; then ".join(steps)
+    if request.dry:
         notices.send(f"warning: the dry run shows only the first step; then {later}")
-        return report
-    if plan:
+        return first
+    if request.plan:
         raise NotAsDeclared(f"the plan is applied, but a step remains: {later}", hint="save and apply another plan")
-    rest = converge(declared, limit=limit, purge=purge, progress=progress, use_cache=use_cache, output=output)
+    rest = converge(
+        topology,
+        limit=request.limit,
+        purge=request.purge,
+        progress=progress,
+        use_cache=request.use_cache,
+        output=output,
+    )
     return replace(
         rest,
-        changed=report.changed + rest.changed,
-        operations=report.operations + rest.operations,
-        changes=report.changes + rest.changes,
-        changes_with_deploys=report.changes_with_deploys + rest.changes_with_deploys,
+        changed=first.changed + rest.changed,
+        operations=first.operations + rest.operations,
+        changes=first.changes + rest.changes,
+        changes_with_deploys=first.changes_with_deploys + rest.changes_with_deploys,
     )
 
 

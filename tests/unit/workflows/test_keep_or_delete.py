@@ -90,7 +90,7 @@ def test_each_provider_gives_up_a_last_copy_only_with_purge(cluster_on, monkeypa
 def test_pyinfra_is_told_to_purge_or_to_change_nothing_only_on_request(cluster_on, monkeypatch, tmp_path, options):
     cluster, file = cluster_on("ssh"), tmp_path / "words"
     runner = SimpleNamespace(stdin=file.open("w"), stdout=iter(admit, None))
-    monkeypatch.setattr(engine, "start_runner", lambda: nullcontext((runner, None)))
+    monkeypatch.setattr(engine, "start_runner", lambda: nullcontext(engine.Runner(runner, None)))
     assert cluster.run(["converge", *options]) == ADMITTED
     assert [word for word in json.loads(file.read_text()) if word in ("--dry", "--purge")] == options
 
