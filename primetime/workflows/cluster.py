@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import replace
 
 from primetime.core.errors import PrimetimeError
@@ -13,9 +13,18 @@ from primetime.inventory import converge_record, open_steps
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
 from primetime.inventory.protection import deletion_refusal, warn_if_protected
-from primetime.machines.provider import Created, Deleted, DeletionPlan, DownOptions, Plan, PlanOptions, UpOptions
+from primetime.machines.provider import (
+    Created,
+    Deleted,
+    DeletionPlan,
+    DownOptions,
+    Plan,
+    PlanOptions,
+    Provider,
+    UpOptions,
+)
 from primetime.machines.providers import provider_for
-from primetime.topology import Topology, cloud_of
+from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinning
 from primetime.workflows.changing import Change, changing, check_show_and_freeze, require_allowed, to_apply
@@ -34,8 +43,10 @@ def plan(topology: Topology, options: PlanOptions | None = None, *, overrides: O
         topology.require(Ability.CREATE_HOSTS, "--save", hint="remove --save")
         topology.require(Ability.MANAGE_ACCOUNT, "--save", hint="remove it: it works on EC2 only")
     provider = provider_for(to_apply(topology, overrides))
-    planned = with_secrets(provider.plan(options), provider)
-    planned = with_hosts_behind(with_guards(planned, provider, overrides), provider)
+    planned = provider.plan(options)
+    planned = with_secrets(planned, provider)
+    planned = with_guards(planned, provider, overrides)
+    planned = with_hosts_behind(planned, provider)
     return with_unapplied_changes(planned, provider)
 
 
@@ -49,51 +60,36 @@ def up(
 ) -> Created:
     """Create the declared hosts, and start stopped ones. EC2 needs `UpOptions(yes=True)`."""
     topology = to_apply(topology, overrides)
-    provider, options = provider_for(topology), options or UpOptions()
+    provider = provider_for(topology)
+    options = options or UpOptions()
+    action = "up --prepare" if options.prepare else "up"
     require_named("the plan", options.plan)
     provider.check_up(options)
     provider.require_own_name("up", options.take_over)
-    action = "up --prepare" if options.prepare else "up"
     with (
         changing(
             provider, action, overrides, checks_commit=provider.converges_on_up, take_over=options.take_over
         ) as change,
         creating(topology),
-        nullcontext() if options.prepare else change.applying(has_saved_plan=bool(options.plan)),
+        _recording(change, options),
     ):
-        if provider.converges_on_up and not options.prepare:
-            created = _up_on_ec2(options, change, reporter)
-        else:
-            created = provider.up(options, change, reporter)
-            if provider.applied_by == action:
-                change.record_unchecked_commit()
-    if created.serving:
-        return replace(created, details={**created.details, "probes": _probe(topology, created.serving, reporter)})
-    return created
+        created = _create_hosts(provider, action, options, change, reporter)
+    return _with_probes(created, topology, reporter)
 
 
-def _up_on_ec2(options: UpOptions, change: Change, reporter: Reporter) -> Created:
-    from primetime.inventory.ec2.live import machines
-    from primetime.machines.ec2.provider import Ec2Provider  # imported late: other providers need nothing of AWS
-    from primetime.workflows import host_calendars
+def _recording(change: Change, options: UpOptions) -> AbstractContextManager[None]:
+    """Record the topology that the block applies. `--prepare` applies none."""
+    return nullcontext() if options.prepare else change.applying(has_saved_plan=bool(options.plan))
 
-    provider, record = change.provider, change.record
-    assert isinstance(provider, Ec2Provider)
-    topology, is_current = provider.topology, not change.lacks_commit
-    if provider.parks_or_wakes():
-        from primetime.workflows.parking import park_or_wake  # imported late: it loads HBase's clients
 
-        with host_calendars.updating(topology, is_current and not cloud_of(topology).is_parked, reporter.print):
-            return park_or_wake(options, change, reporter)
-    has_changed = record is not None and set(record.timed) != set(topology.timed)
-    inputs = converge_record.declared(topology)
-    for machine in machines(provider.services, topology, with_stopped=True):  # only new ones apply the checkout
-        inputs.pop(machine.name, None)
-        inputs.pop(machine.group, None)
-    with host_calendars.updating(topology, is_current and has_changed, reporter.print) as update_now:
-        created = provider.up(options, change, reporter, update_now)
-    if created.changed:
-        converge_record.note_converged(topology, inputs)
+def _create_hosts(provider: Provider, action: str, options: UpOptions, change: Change, reporter: Reporter) -> Created:
+    if provider.converges_on_up and not options.prepare:
+        from primetime.workflows import up_on_ec2  # imported late: other providers need nothing of AWS
+
+        return up_on_ec2.up(options, change, reporter)
+    created = provider.up(options, change, reporter)
+    if provider.applied_by == action:
+        change.record_unchecked_commit()
     return created
 
 
@@ -107,6 +103,14 @@ def creating(topology: Topology) -> Iterator[None]:
         if is_first:
             interrupt.add_note(f"{topology.command('down')} to delete the unfinished cluster")
         raise
+
+
+def _with_probes(created: Created, topology: Topology, reporter: Reporter) -> Created:
+    """Test the way to HBase, if the hosts serve without a converge."""
+    if not created.serving:
+        return created
+    probes = _probe(topology, created.serving, reporter)
+    return replace(created, details={**created.details, "probes": probes})
 
 
 def _probe(topology: Topology, inventory: Inventory, reporter: Reporter) -> dict[str, str]:
@@ -148,7 +152,9 @@ def plan_down(
 ) -> DeletionPlan:
     """List what `down` would delete, or `remove_nodes` for these nodes."""
     options = options or DownOptions()
-    planned = provider_for(topology).plan_down(None if nodes is None else _names(nodes), options)
+    provider = provider_for(topology)
+    names = None if nodes is None else _names(nodes)
+    planned = provider.plan_down(names, options)
     if planned.would_remove and (nodes is None or options.purge):
         warn_if_protected(topology, "down")
     return planned
@@ -176,18 +182,27 @@ def _delete(
     topology: Topology, options: DownOptions, overrides: Overrides, reporter: Reporter, identity: ClusterIdentity | None
 ) -> Deleted:
     provider = provider_for(topology)
-    if topology.protect_data:
-        raise deletion_refusal(topology, "down")
+    _require_unprotected(topology)
     check_show_and_freeze(provider, "down", overrides)  # before the operator is asked to confirm
     provider.check_down(None, options, reporter)
-    if topology.can(Ability.RUN_HERE):
-        require_allowed(topology, "down", overrides)
-        page_process.discard(topology.name)  # before taking the lock, which its cleanup may need
+    _end_live_page(topology, overrides)  # before taking the lock, which its cleanup may need
     with changing(provider, "down", overrides, take_over=options.take_over), reporter.stage("down"):
         if identity:
             identity.require(topology)
         deleted = provider.down(options, reporter)
     return provider.confirm_deleted(deleted)
+
+
+def _require_unprotected(topology: Topology) -> None:
+    """Goes by the file. `changing` also reads the cluster's record."""
+    if topology.protect_data:
+        raise deletion_refusal(topology, "down")
+
+
+def _end_live_page(topology: Topology, overrides: Overrides) -> None:
+    if topology.can(Ability.RUN_HERE):
+        require_allowed(topology, "down", overrides)
+        page_process.discard(topology.name)
 
 
 @pinning
@@ -200,7 +215,9 @@ def remove_nodes(
     reporter: Reporter = SILENT,
 ) -> Deleted:
     """Move the work and data of these hosts to others, and delete them."""
-    provider, options, names = provider_for(topology), options or DownOptions(), _names(nodes)
+    provider = provider_for(topology)
+    options = options or DownOptions()
+    names = _names(nodes)
     provider.check_down(names, options, reporter)
     with changing(provider, "down --node", overrides, take_over=options.take_over) as change, reporter.stage("down"):
         if options.purge:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 
 from primetime.converge import ConvergeReport
@@ -18,7 +19,7 @@ from primetime.machines.local import changes
 from primetime.machines.providers import provider_for
 from primetime.topology import Topology
 from primetime.topology.handover import pinning
-from primetime.workflows.changing import changing, check_show_and_freeze, to_apply
+from primetime.workflows.changing import Change, changing, check_show_and_freeze, to_apply
 from primetime.workflows.policy import NO_OVERRIDES, Overrides
 from primetime.workflows.selected_hosts import require_selection, selected
 
@@ -34,7 +35,7 @@ class Converged:
     @property
     def exit_code(self) -> int:
         """1 if an operation has failed or a service is down, 3 if a host is down, and otherwise 0."""
-        return 1 if self.report.errors else 3 if self.report.down else 0
+        return _exit_code(self.report)
 
 
 @pinning
@@ -57,7 +58,8 @@ def converge(
     _require_plan_files(topology, dry, save, plan)
     require_selection(selection)
     topology = to_apply(topology, overrides)
-    provider, action = provider_for(topology), "converge --purge" if purge else "converge"
+    provider = provider_for(topology)
+    action = "converge --purge" if purge else "converge"
     if purge:
         provider.check_purge()
     if not dry:
@@ -66,8 +68,7 @@ def converge(
     limit = selected(topology, selection or Selection())
     with (
         changing(provider, action, overrides, dry=dry) as change,
-        nullcontext() if dry else change.applying(has_saved_plan=bool(plan)),
-        nullcontext() if dry else open_steps.announced_on_interrupt(topology),
+        _recording(change, topology, dry=dry, has_saved_plan=bool(plan)),
         reporter.stage("converge"),
     ):
         undeclared = provider.list_undeclared()
@@ -82,45 +83,88 @@ def converge(
             plan=plan or "",
             purge=purge,
         )
-        converged = Converged(report, undeclared, change.lacks_commit)
-        change.exit_code = converged.exit_code
+        change.exit_code = _exit_code(report)
         if not dry:
             change.record_commit()
             provider.after_converge(reporter.progress, has_failed=bool(report.failures))
-        if report.failures and not dry:
-            open_steps.announce(topology)
-        if report.changed and selection and selection.hosts and not dry:  # only its name selects a host in maintenance
-            from primetime.workflows.maintain import pause_after_converge  # imported late, like the next one
-
-            pause_after_converge(topology, {name for name, _ in report.changes}, reporter)
-        if report.changed and not dry:
-            from primetime.verify import readiness  # imported late: an unchanged converge must be quick
-
-            readiness.wait_after(report, topology, reporter.progress, limit)
-        if (report.changed or report.services) and not (dry or report.failures):
-            from primetime.verify import stopped_services
-
-            report = stopped_services.add_failures(report, topology)
-            converged = replace(converged, report=report)
-            change.exit_code = converged.exit_code
+            _announce_open_steps(topology, report)
+            _pause_hosts_in_maintenance(topology, report, selection, reporter)
+            _wait_until_ready(topology, report, limit, reporter)
+            report = _add_stopped_services(topology, report)
+            change.exit_code = _exit_code(report)
     if report.errors and not dry:
-        from primetime.machines import notifications  # imported late: it loads an HTTP client
-
-        nodes = ", ".join(sorted({failure.host for failure in report.errors}))
-        notifications.announce(topology, "ChangeFailed", f"A converge failed on {nodes}")
+        _notify_of_failure(topology, report)
     if save and not report.errors:
         saved_plan.save(Path(save), topology.file, [planned.to_json() for planned in report.plan])
-    return converged
+    return Converged(report, undeclared, change.lacks_commit)
+
+
+def _exit_code(report: ConvergeReport) -> int:
+    if report.errors:
+        return 1
+    return 3 if report.down else 0
+
+
+@contextmanager
+def _recording(change: Change, topology: Topology, *, dry: bool, has_saved_plan: bool) -> Iterator[None]:
+    """Record the topology that the block applies, and name the open steps if it is interrupted."""
+    if dry:
+        yield
+        return
+    with change.applying(has_saved_plan=has_saved_plan), open_steps.announced_on_interrupt(topology):
+        yield
+
+
+def _announce_open_steps(topology: Topology, report: ConvergeReport) -> None:
+    if report.failures:
+        open_steps.announce(topology)
+
+
+def _pause_hosts_in_maintenance(
+    topology: Topology, report: ConvergeReport, selection: Selection | None, reporter: Reporter
+) -> None:
+    names_hosts = selection and selection.hosts  # only its name selects a host in maintenance
+    if not (report.changed and names_hosts):
+        return
+    from primetime.workflows.maintain import pause_after_converge  # imported late: an unchanged converge must be quick
+
+    pause_after_converge(topology, {name for name, _ in report.changes}, reporter)
+
+
+def _wait_until_ready(topology: Topology, report: ConvergeReport, limit: Sequence[str], reporter: Reporter) -> None:
+    if not report.changed:
+        return
+    from primetime.verify import readiness  # imported late: an unchanged converge must be quick
+
+    readiness.wait_after(report, topology, reporter.progress, limit)
+
+
+def _add_stopped_services(topology: Topology, report: ConvergeReport) -> ConvergeReport:
+    """The report, with a failure for each service that the converge has left down."""
+    if report.failures or not (report.changed or report.services):
+        return report
+    from primetime.verify import stopped_services  # imported late: an unchanged converge must be quick
+
+    return stopped_services.add_failures(report, topology)
+
+
+def _notify_of_failure(topology: Topology, report: ConvergeReport) -> None:
+    from primetime.machines import notifications  # imported late: it loads an HTTP client
+
+    nodes = ", ".join(sorted({failure.host for failure in report.errors}))
+    notifications.announce(topology, "ChangeFailed", f"A converge failed on {nodes}")
 
 
 def _require_plan_files(topology: Topology, dry: bool, save: str | None, plan: str | None) -> None:
     require_named("the plan", plan)
     if (save and not dry) or (plan and dry):
         raise UsageError("--save needs --dry-run, and --plan excludes it")
-    if save and not (folder := Path(save).absolute().parent).is_dir():
-        raise UsageError(f"--save {save}: folder {folder} does not exist", hint="create it first")
-    if plan and not Path(plan).is_file():
-        write = topology.command("converge", "--dry-run", "--save", plan)
-        raise UsageError(f"--plan {plan}: no such file", f"{write} creates it")
+    if save:
+        folder = Path(save).absolute().parent
+        if not folder.is_dir():
+            raise UsageError(f"--save {save}: folder {folder} does not exist", hint="create it first")
     if plan:
+        if not Path(plan).is_file():
+            save_command = topology.command("converge", "--dry-run", "--save", plan)
+            raise UsageError(f"--plan {plan}: no such file", f"{save_command} creates it")
         saved_plan.read(Path(plan), topology.given)  # before any host is asked

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 
@@ -29,18 +30,13 @@ def verify(topology: Topology, selection: Selection | None = None, *, reporter: 
     require_roles(topology, roles)
     nodes = selected(topology, replace(selection, roles=()))
     inventory = live(topology)
-    if roles:  # hosts without these roles are not needed
-        having = Selection(roles=roles).names(inventory.topology)
-        nodes = [name for name in having if not nodes or name in nodes] or nodes
+    nodes = _leave_out_hosts_without(roles, nodes, inventory.topology)
     inventory = locator_of(topology).mark_silent_hosts(inventory)  # the checks would wait much longer for them
     with changing(topology, "verify"), reporter.stage("verify"):
         report = run_checks(inventory, topology.given, reporter.progress, nodes=nodes, roles=roles)
-    if not report.checked:  # an empty report is no proof
-        where = ", ".join(nodes) or f"no host of {topology.name}"
-        problem = f"no checks: {where} has no role {', '.join(roles)}, or the role has no checks"
-        raise NotAsDeclared(problem, "choose other hosts or roles, or add a verify.py")
-    if not roles or {"collector", "shipper"} & set(roles):
-        return with_lone_collectors(report, inventory.topology, nodes)
+    _require_checks(report, topology, nodes, roles)
+    if _covers_collectors(roles):
+        report = with_lone_collectors(report, inventory.topology, nodes)
     return report
 
 
@@ -57,4 +53,27 @@ def find_drift(topology: Topology, selection: Selection, reporter: Reporter) -> 
         raise PrimetimeError(report.complaint())
     differences = drift(report.plan, exceptions, datetime.now().astimezone().date())
     is_partial = nodes or report.down or report.role_errors  # then another host may need an exception
-    return replace(differences, unused=()) if is_partial else differences, report
+    if is_partial:
+        differences = replace(differences, unused=())
+    return differences, report
+
+
+def _leave_out_hosts_without(roles: tuple[str, ...], nodes: list[str], topology: Topology) -> list[str]:
+    """Narrow `nodes`, where empty means all. If no host would remain, they stay, and `_require_checks` names them."""
+    if not roles:
+        return nodes
+    with_roles = Selection(roles=roles).names(topology)
+    remaining = [name for name in with_roles if not nodes or name in nodes]
+    return remaining or nodes
+
+
+def _require_checks(report: VerifyReport, topology: Topology, nodes: Sequence[str], roles: Sequence[str]) -> None:
+    """An empty report is no proof."""
+    if not report.checked:
+        where = ", ".join(nodes) or f"no host of {topology.name}"
+        problem = f"no checks: {where} has no role {', '.join(roles)}, or the role has no checks"
+        raise NotAsDeclared(problem, "choose other hosts or roles, or add a verify.py")
+
+
+def _covers_collectors(roles: Sequence[str]) -> bool:
+    return not roles or "collector" in roles or "shipper" in roles
