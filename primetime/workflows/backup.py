@@ -147,13 +147,15 @@ def check_backups(topology: Topology, address: str, region: str = "", reporter: 
         if not damaged:
             return BackupCheck(damaged, Verdict.not_proved("no backups"))
         locked = tuple(key_chain.needing_later_key(vault, topology.name))
-        failures = tuple(
-            f"{name} needs the new key" if name in locked else f"{name} has {plural(len(files), 'damaged file')}"
-            for name, files in damaged.items()
-            if files
-        )
-        verdicts = [Verdict((f"every file of {plural(len(damaged), 'backup')} with its checksum",), failures)]
-        if not damaged[newest := max(damaged)]:
+        failures = []
+        for name, files in damaged.items():
+            if files:
+                problem = "needs the new key" if name in locked else f"has {plural(len(files), 'damaged file')}"
+                failures.append(f"{name} {problem}")
+        compared = f"every file of {plural(len(damaged), 'backup')} with its checksum"
+        verdicts = [Verdict((compared,), tuple(failures))]
+        newest = max(damaged)
+        if not damaged[newest]:
             verdicts.append(has_every_show(vault, snapshot.read(vault, topology.name, newest)))
     return BackupCheck(damaged, Verdict.combine(verdicts), locked)
 

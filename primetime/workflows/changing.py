@@ -40,10 +40,14 @@ class Change:
     """An action on a cluster. With `groups`, only a freeze of these groups forbids it."""
 
     def __init__(self, provider: Provider, action: str, overrides: Overrides, groups: Collection[str] | None) -> None:
-        self.provider, self.policy = provider, VAGRANT_POLICIES.get(action) or POLICIES[action]
+        self.provider = provider
+        self.policy = VAGRANT_POLICIES.get(action) or POLICIES[action]
         self.lacks_commit = ""  # the last applied commit, if the checkout is behind
         self.exit_code = 0  # for the history; a block that fails without an error sets it
-        self._topology, self._action, self._overrides, self._groups = provider.topology, action, overrides, groups
+        self._topology = provider.topology
+        self._action = action
+        self._overrides = overrides
+        self._groups = groups
         self._renew: Callable[[], None] | None = None
         self._is_checked = False  # whether the command applies the roles of a checkout that may do so
         self.record: GuardRecord | None = None  # after `read_record`

@@ -8,7 +8,8 @@ from primetime.workflows.policy import Command, Effect, Lock, OnAir, Policy, Tra
 
 START, INSPECT, SHOW = "Start", "Inspect", "Run a show"
 DATA, OPERATE, DEVELOP = "Viewers and data", "Operate", "Develop"
-READS, CHANGES, DESTROYS, CLUSTER = Effect.READS, Effect.CHANGES, Effect.DESTROYS, Lock.CLUSTER
+READS, CHANGES, DESTROYS = Effect.READS, Effect.CHANGES, Effect.DESTROYS
+CLUSTER = Lock.CLUSTER
 WARNS, REFUSED_ON_EC2, REFUSED = OnAir.WARNS, OnAir.REFUSED_ON_EC2, OnAir.REFUSED
 
 READ = Policy(READS)

@@ -141,7 +141,8 @@ def _apply_command(topology: Topology) -> str:
 
 def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:
     """The shows that are old by the file, and by the cluster's record."""
-    now, hint = datetime.now(UTC), f"if {declared.given} is current, apply it with {_apply_command(declared)}"
+    now = datetime.now(UTC)
+    hint = f"if {declared.given} is current, apply it with {_apply_command(declared)}"
     old = retention.old(hbase, declared, now)
     if declared.keep_days:
         _warn_of_kept_shows(hbase, declared, {past.show for past in old}, now)
@@ -150,7 +151,8 @@ def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[
     if not (applied.keep_shows or applied.keep_days):
         confirm_risk(declared, "the last applied topology has no keep_shows or keep_days", hint, yes=True)
     allowed = {past.show for past in retention.old(hbase, applied, now)}
-    if kept := [past.show for past in old if past.show not in allowed]:
+    kept = [past.show for past in old if past.show not in allowed]
+    if kept:
         notices.send(f"warning: the last applied topology keeps {', '.join(kept)}: {hint}")
     return [past for past in old if past.show in allowed]
 

@@ -137,9 +137,11 @@ def list_demos(region: str | None) -> list[CloudDemo]:
 def _select_demo(services: Aws, name: str | None) -> Demo:
     """The named demo, or else the only one that this person has."""
     require_named("the name", name)
-    matching = [
-        demo for demo in resources.find(services) if (demo.name == name if name else demo.by == identity.operator())
-    ]
+    demos = resources.find(services)
+    if name:
+        matching = [demo for demo in demos if demo.name == name]
+    else:
+        matching = [demo for demo in demos if demo.by == identity.operator()]
     if len(matching) != 1:
         problem = f"no demo {name}" if name else f"you have {len(matching)} demos"
         hint = f"name one of {program.command_line(['demo', 'list', '--region', services.ec2.region_name])}"

@@ -78,19 +78,22 @@ def _patchable_hosts(inventory: Inventory, names: list[str], reporter: Reporter)
     topology = inventory.topology
     in_maintenance = {name: window for name, window in patch.skipped(topology).items() if name in names}
     maintenance.announce(in_maintenance)
-    if members := [name for name in names if name in inventory.members]:
+    members = [name for name in names if name in inventory.members]
+    if members:
         reporter.print(
             f"{', '.join(members)}: skipped, because members of scaling groups are replaced instead: run "
             f"{topology.command('up', '--newest-image', '--yes')}, then {topology.command('roll', '--yes')}"
         )
     skipped = [*in_maintenance, *members]
-    return [node for node in inventory.fixed if node.name in names and node.name not in skipped], skipped
+    patchable = [node for node in inventory.fixed if node.name in names and node.name not in skipped]
+    return patchable, skipped
 
 
 def _require_all_answer(inventory: Inventory) -> None:
     """Raise HostsDown for hosts that are down and not in maintenance: a patch takes one more out of service."""
-    away = patch.skipped(inventory.topology)
-    if down := inventory.down_among(node for node in inventory.fixed if node.name not in away):
+    in_maintenance = patch.skipped(inventory.topology)
+    down = inventory.down_among(node for node in inventory.fixed if node.name not in in_maintenance)
+    if down:
         raise HostsDown(inventory.topology, down, "nothing was done")
 
 

@@ -23,19 +23,26 @@ _NOTE = re.compile(r"(revoked|admitted) (\S+) (SHA256:[\w+/]+)")  # as `record_u
 def require_revoked(inventory: Inventory, vault: Vault) -> None:
     """Record the keys that an earlier cluster has revoked. NotAsDeclared while one is listed, or a host admits it."""
     topology = inventory.topology
-    if not topology.operators or not (revoked := dict(_read_revoked(topology, vault))):
+    if not topology.operators:
+        return
+    revoked = dict(_read_revoked(topology, vault))
+    if not revoked:
         return
     record = guard_record.read(topology) or guard_record.GuardRecord.declared_by(topology)
-    if listed := sorted({name for key, name in record.operators.items() if key in revoked}):
+    listed = sorted({name for key, name in record.operators.items() if key in revoked})
+    if listed:
         raise NotAsDeclared(
             f"nothing was restored, because the cluster of these backups had revoked the key of {', '.join(listed)}",
             hint=f"remove it from operators, and run {topology.command('converge')}",
         )
     guard_record.write(state_of(topology), replace(record, revoked={**revoked, **record.revoked}))
     hosts = [host for host in inventory.logins if host]
-    found = in_parallel(lambda host: revoked_keys.find_logins(host.run, revoked, in_block=True), hosts)
-    if logins := [f"{host.name}: {login}" for host, logins in zip(hosts, found, strict=True) for login in logins]:
-        problem = f"nothing was restored, because a revoked key is admitted: {'; '.join(logins)}"
+    logins_by_host = in_parallel(lambda host: revoked_keys.find_logins(host.run, revoked, in_block=True), hosts)
+    admitted = []
+    for host, logins in zip(hosts, logins_by_host, strict=True):
+        admitted += [f"{host.name}: {login}" for login in logins]
+    if admitted:
+        problem = f"nothing was restored, because a revoked key is admitted: {'; '.join(admitted)}"
         raise NotAsDeclared(problem, hint="delete that line, and run the command again")
     if revoked.keys() - record.revoked.keys():
         notices.send(f"the backups name revoked keys: tell the hosts with {topology.command('converge')}")
@@ -52,5 +59,9 @@ def _read_revoked(topology: Topology, vault: Vault) -> Iterator[tuple[str, str]]
         notices.send("warning: the history in the backups is damaged, so the keys that it revokes are unknown")
         return
     notes = {key: (verb, name) for entry in entries for verb, name, key in _NOTE.findall(entry.command)}
-    own = {key for entry in (history.read(topology) if notes else ()) for *_, key in _NOTE.findall(entry.command)}
-    yield from ((key, name) for key, (verb, name) in notes.items() if verb == "revoked" and key not in own)
+    if not notes:
+        return
+    decided_here = {key for entry in history.read(topology) for *_, key in _NOTE.findall(entry.command)}
+    for key, (verb, name) in notes.items():
+        if verb == "revoked" and key not in decided_here:
+            yield key, name

@@ -102,16 +102,16 @@ def rotate(
     """Generate new values for `names`, and with `every` for all that no other system holds. `key` encrypts anew."""
     declared = {name: secret for name, (_, secret) in secrets.declared(topology).items()}
     chosen = list(dict.fromkeys(secrets.require_declared(topology, name) for name in names))
-    left = {}
+    skipped = {}  # name → reason
     if every:
-        reasons = {
-            name: f"{secret.held_by} holds it too" if secret.random_bytes else "it cannot be generated"
-            for name, secret in declared.items()
-            if not secret.random_bytes or (secret.held_by and name not in chosen)
-        }
-        left = reasons | {entry.name: "no role uses it" for entry in list_secrets(topology) if not entry.owner}
-        chosen = [name for name in declared if name not in left]
-    if not (chosen or left or key):
+        for name, secret in declared.items():
+            if not secret.random_bytes:
+                skipped[name] = "it cannot be generated"
+            elif secret.held_by and name not in chosen:
+                skipped[name] = f"{secret.held_by} holds it too"
+        skipped |= {entry.name: "no role uses it" for entry in list_secrets(topology) if not entry.owner}
+        chosen = [name for name in declared if name not in skipped]
+    if not (chosen or skipped or key):
         hint = f"name secrets from {topology.command('secret', 'list')}, or add --all or --key"
         raise UsageError("nothing to rotate", hint=hint)
     for name in chosen:
@@ -125,4 +125,4 @@ def rotate(
             reporter.print(f"{store.change_key()}; the old key now opens only copies that were made before")
         if chosen:
             earlier.replace(topology, {name: declared[name].make() for name in chosen})
-    return Rotation(chosen, left)
+    return Rotation(chosen, skipped)

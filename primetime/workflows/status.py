@@ -110,14 +110,18 @@ def setup_log(topology: Topology, instance: str) -> str:
 
 def summary(inventory: Inventory) -> dict[str, Any]:
     """The JSON result that `demo` and `status` share. It has stopped hosts, but not those without an address."""
-    topology, wanted, endpoints = inventory.topology, dict(ENDPOINTS), {}
+    topology = inventory.topology
+    wanted = dict(ENDPOINTS)
     nodes = [node for node in topology.nodes if node.name in inventory.located]
     if topology.in_group("collector") and phones.certificate_source(topology):
         wanted["https"] = ("collector", "https")
     running_first = sorted(nodes, key=lambda node: node.name in inventory.down)
+    endpoints = {}
     for name, (group, endpoint) in wanted.items():
-        if hosts := [node for node in running_first if group in node.groups]:
-            endpoints[name] = "{}:{}".format(*inventory.endpoints_on(hosts, group, endpoint)[0])
+        hosts = [node for node in running_first if group in node.groups]
+        if hosts:
+            address, port = inventory.endpoints_on(hosts, group, endpoint)[0]
+            endpoints[name] = f"{address}:{port}"
     return {
         "topology": topology.name,
         "changed": 0,

@@ -93,18 +93,28 @@ def deploy(
     PrimetimeError if it fails: then the previous release serves.
     """
     targets, down = _check_targets(topology, release)
-    away = observed(live(topology), down).located if down else {}  # a host in maintenance gets its build later
-    running = {target.debian for target in targets} | {away[name].release for name in down if name in away}
-    others = sorted(running.intersection(distributions.DISTRIBUTIONS) - {release.debian})
-    builds = _check_builds(topology, targets, [release, *(map(rebuild, others) if rebuild else ())])
+    running = {target.debian for target in targets} | _debian_releases_of(topology, down)
+    other_debians = sorted(running.intersection(distributions.DISTRIBUTIONS) - {release.debian})
+    rebuilt = list(map(rebuild, other_debians)) if rebuild else []
+    builds = _check_builds(topology, targets, [release, *rebuilt])
     for build in builds.values():
         app_release.store_release(topology, build)
     map_processes(lambda target: _upload(target, builds[target.debian], progress), _one_per_host(targets))
     _migrate(targets[0], builds[targets[0].debian], progress)
     now = datetime.now(UTC).isoformat(timespec="seconds")
-    made = {debian: Deployed(build.version, build.sha256, now) for debian, build in builds.items()}
-    _switch(topology, targets, builds, app_release.history(topology).then(made.pop(release.debian), made), progress)
+    deployed = {debian: Deployed(build.version, build.sha256, now) for debian, build in builds.items()}
+    main_build = deployed.pop(release.debian)
+    history = app_release.history(topology).then(main_build, deployed)
+    _switch(topology, targets, builds, history, progress)
     return down
+
+
+def _debian_releases_of(topology: Topology, down: list[str]) -> set[str]:
+    """A host in maintenance gets its build later."""
+    if not down:
+        return set()
+    located = observed(live(topology), down).located
+    return {located[name].release for name in down if name in located}
 
 
 def roll_back(topology: Topology, version: str, progress: Progress) -> tuple[str, list[str]]:
@@ -159,7 +169,8 @@ def _check_targets(topology: Topology, release: Release) -> tuple[list[Process],
 
 def _check_builds(topology: Topology, targets: Sequence[Process], builds: Sequence[Release]) -> Builds:
     """UsageError if none of the builds fits a host, or the next member of a scaling group."""
-    by_debian, needs = {build.debian: build for build in builds}, {target.node: target.debian for target in targets}
+    by_debian = {build.debian: build for build in builds}
+    needs = {target.node: target.debian for target in targets}
     for group in topology.scaling_groups:
         if ROLE in inventory_groups(list(group.roles)):
             needs[f"a new member of {group.name}"] = distributions.release(topology.image)

@@ -74,18 +74,16 @@ class Process:
 def processes(inventory: Inventory) -> list[Process]:
     """Every process of the app on the hosts that are not down, in order of declaration."""
     inventory = observed(inventory, [node.name for node in inventory.topology.in_group(app.ROLE)])
-    return [
-        Process(
-            node.name,
-            group.removeprefix(f"{app.ROLE}_"),
-            inventory.located[node.name].ssh_config,
-            inventory.release_of(node.name),
-        )
-        for node in inventory.topology.nodes
-        if node.name not in inventory.down
-        for group in node.groups
-        if group in (f"{app.ROLE}_web", f"{app.ROLE}_worker")
-    ]
+    running = []
+    for node in inventory.topology.nodes:
+        if node.name in inventory.down:
+            continue
+        for group in node.groups:
+            if group in (f"{app.ROLE}_web", f"{app.ROLE}_worker"):
+                kind = group.removeprefix(f"{app.ROLE}_")
+                ssh_config = inventory.located[node.name].ssh_config
+                running.append(Process(node.name, kind, ssh_config, inventory.release_of(node.name)))
+    return running
 
 
 def answering(inventory: Inventory) -> tuple[list[Process], dict[str, str]]:

@@ -20,7 +20,8 @@ _NAMED_FILES = 5
 def guarding_source(topology: Topology, source: Path) -> Iterator[None]:
     """Warn before the block, and record the source's origins after it. A deploy may be a repair, so none is refused."""
     checkout = Checkout(topology)
-    folder, source = checkout.folder, source.resolve()
+    folder = checkout.folder
+    source = source.resolve()
     files = (name for name in checkout.values if name.startswith(FILE))
     names = {name for name in files if (folder / name.removeprefix(FILE)).is_relative_to(source)}
     if not names:  # the source is not in this repository
@@ -29,11 +30,14 @@ def guarding_source(topology: Topology, source: Path) -> Iterator[None]:
     earlier = {}
     with _warning_on_error("compared"):
         earlier = unpack_origins(cluster_record.read(topology, RECORD))
-    if lacking := sorted(name for name, origin in earlier.items() if not checkout.has_had(name, origin)):
+    lacking = sorted(name for name, origin in earlier.items() if not checkout.has_had(name, origin))
+    if lacking:
         paths = ", ".join(name.removeprefix(FILE) for name in lacking[:_NAMED_FILES])
+        if len(lacking) > _NAMED_FILES:
+            paths += ", ..."
         notices.send(
             f"warning: this checkout lacks a change that {earlier[lacking[0]].by} has deployed, so the deploy undoes it"
-            f" in {paths}{', ...' if lacking[_NAMED_FILES:] else ''}: run git pull, and deploy again"
+            f" in {paths}: run git pull, and deploy again"
         )
     origins = {name: checkout.origin(name, earlier.get(name)) for name in sorted({*names, *earlier})}
     yield
