@@ -42,13 +42,17 @@ def add(parser: argparse.ArgumentParser) -> None:
             option.help = argparse.SUPPRESS
 
 
+def _count_or_zero(text: str) -> int:
+    return 0 if text == "0" else count(text)
+
+
 def _add_options_of_taking(parser: argparse.ArgumentParser) -> list[argparse.Action]:
-    add, days = parser.add_argument, reading(lambda text: 0 if text == "0" else count(text))
+    add = parser.add_argument
     return [
         add("--keep", type=reading(count), metavar="N", help=f"keep the newest N backups (default: {KEEP})"),
         add(
             "--keep-days",
-            type=days,
+            type=reading(_count_or_zero),
             metavar="N",
             help=f"also keep those of the last N days (default: {KEEP_DAYS}; with --keep: 0)",
         ),
@@ -105,12 +109,12 @@ def _print(result: snapshot.Result, seconds: float, console: Console) -> None:
 
 
 def _print_list(backups: dict[str, manifest.Backup | None], locked: list[str], console: Console) -> int:
-    rows = [
-        (name, f"{backup.events:,}", str(len(backup.shows)))
-        if backup
-        else (name, LOCKED if name in locked else "damaged", "")
-        for name, backup in backups.items()
-    ]
+    rows = []
+    for name, contents in backups.items():
+        if contents:
+            rows.append((name, f"{contents.events:,}", str(len(contents.shows))))
+        else:
+            rows.append((name, LOCKED if name in locked else "damaged", ""))
     console.print(table(rows, ("backup", "events", "shows")) if rows else "no backups")
     if locked:
         console.print(LOCKED_HINT)

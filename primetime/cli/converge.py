@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 from primetime.cli import add_topology, markdown, next_steps
 from primetime.cli.host_options import (
@@ -19,10 +20,11 @@ from primetime.core import confirmation, deletion
 from primetime.core.console import Console
 from primetime.core.errors import UsageError
 from primetime.inventory import phones
+from primetime.inventory.selection import Selection
 from primetime.machines.local import changes
 from primetime.topology import Topology, advice, app_entrance, idle_settings, load, unapplied_settings
 from primetime.topology.shared_hosts import app_warnings
-from primetime.workflows.converge import converge
+from primetime.workflows.converge import Converged, converge
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -59,13 +61,23 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         overrides=overrides_of(arguments),
         reporter=console,
     )
-    report, undeclared, lacks = converged.report, converged.undeclared, converged.lacks_commit
-    print_changes(console, report, dry=arguments.dry)
-    _print_left_data(console, topology, report.left)
-    for kept in report.kept:
+    print_changes(console, converged.report, dry=arguments.dry)
+    _print_leftovers(console, topology, converged)
+    _print_warnings(console, topology)
+    _print_next_step(console, topology, converged, selection, arguments)
+    console.result(_as_json(topology, converged, dry=arguments.dry))
+    return converged.exit_code
+
+
+def _print_leftovers(console: Console, topology: Topology, converged: Converged) -> None:
+    _print_left_data(console, topology, converged.report.left)
+    for kept in converged.report.kept:
         console.print(f"{kept['node']}: {kept['path']} stays: {kept['reason']}")
-    if undeclared:
-        console.print(changes.undeclared_sentence(topology, undeclared))
+    if converged.undeclared:
+        console.print(changes.undeclared_sentence(topology, converged.undeclared))
+
+
+def _print_warnings(console: Console, topology: Topology) -> None:
     if phones.lacks_https(topology):
         console.print_wrapped(phones.NO_HTTPS)
     for message in (*app_warnings(topology), *app_entrance.warnings(topology), *unapplied_settings.on_hosts(topology)):
@@ -75,30 +87,40 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     for message in idle_settings.warnings(topology):
         if message.startswith("warning"):  # the notes are for `plan`
             console.print_wrapped(message)
-    limited = [*as_options(selection), *(["--purge"] if arguments.purge else [])]
-    limited += ["--hotfix"] if arguments.hotfix else []
+
+
+def _print_next_step(
+    console: Console, topology: Topology, converged: Converged, selection: Selection, arguments: argparse.Namespace
+) -> None:
+    options = as_options(selection)
+    if arguments.purge:
+        options.append("--purge")
+    if arguments.hotfix:
+        options.append("--hotfix")
     if not arguments.save:
-        console.print_next_step(next_steps.after_converge(topology, converged, limited, dry=arguments.dry))
-    elif not report.errors:
-        console.print(f"plan saved; apply it with {topology.command('converge', *limited, '--plan', arguments.save)}")
-    declared = [{"node": node, "operation": operation} for node, operation in report.always_runs]
-    console.result(
-        {
-            "topology": topology.name,
-            "changed": report.changed,
-            "changes": [{"node": node, "operation": operation} for node, operation in report.changes],
-            **({"always_runs": declared} if declared else {}),
-            "failed": [vars(failure) for failure in report.failures],
-            "down": list(report.down),
-            "undeclared": undeclared,
-            **({"lacks_commit": lacks} if lacks else {}),
-            "left": list(report.left),
-            **({"kept": list(report.kept)} if report.kept else {}),
-            "not_tried": [vars(left_out) for left_out in report.not_tried],
-            **({"plan": [planned.to_json() for planned in report.plan]} if arguments.dry else {}),
-        }
-    )
-    return converged.exit_code
+        console.print_next_step(next_steps.after_converge(topology, converged, options, dry=arguments.dry))
+    elif not converged.report.errors:
+        console.print(f"plan saved; apply it with {topology.command('converge', *options, '--plan', arguments.save)}")
+
+
+def _as_json(topology: Topology, converged: Converged, *, dry: bool) -> dict[str, Any]:
+    report = converged.report
+    result: dict[str, Any] = {"topology": topology.name, "changed": report.changed}
+    result["changes"] = [{"node": node, "operation": operation} for node, operation in report.changes]
+    if report.always_runs:
+        result["always_runs"] = [{"node": node, "operation": operation} for node, operation in report.always_runs]
+    result["failed"] = [vars(failure) for failure in report.failures]
+    result["down"] = list(report.down)
+    result["undeclared"] = converged.undeclared
+    if converged.lacks_commit:
+        result["lacks_commit"] = converged.lacks_commit
+    result["left"] = list(report.left)
+    if report.kept:
+        result["kept"] = list(report.kept)
+    result["not_tried"] = [vars(left_out) for left_out in report.not_tried]
+    if dry:
+        result["plan"] = [planned.to_json() for planned in report.plan]
+    return result
 
 
 def _print_left_data(console: Console, topology: Topology, left: Sequence[Mapping[str, str]]) -> None:

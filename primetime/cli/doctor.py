@@ -51,7 +51,8 @@ def _verdict(findings: Sequence[doctor.Finding]) -> Verdict:
 def _summary(findings: Sequence[doctor.Finding], verdict: Verdict) -> str:
     if verdict.is_failed:
         return f"{len(verdict.failures)} of {plural(len(findings), 'check')} failed"
-    if warnings := [finding.check for finding in findings if finding.verdict == doctor.WARNING]:
+    warnings = [finding.check for finding in findings if finding.verdict == doctor.WARNING]
+    if warnings:
         passed = plural(len(verdict.compared), "check")
         return f"{passed} passed, {plural(len(warnings), 'warning')}: {', '.join(dict.fromkeys(warnings))}"
     return verdict.sentence("all checks passed")

@@ -30,23 +30,29 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
-    topology, words = load(arguments.topology), arguments.command
-    line = words[0] if len(words) == 1 and " " in words[0].strip() else shlex.join(words)
-    if not any(word.strip() for word in words):
+    topology = load(arguments.topology)
+    argv = arguments.command
+    is_shell_line = len(argv) == 1 and " " in argv[0].strip()
+    line = argv[0] if is_shell_line else shlex.join(argv)
+    if not any(argument.strip() for argument in argv):
         raise UsageError("the command is empty", hint="write it after --")
     hosts_of, down = run_on_hosts(topology, selection_of(arguments), line, arguments.parallel)
+    failed: list[str] = []
     for outcome, hosts in hosts_of.items():
         _print_outcome(outcome, hosts, console)
-    failed = [name for outcome, hosts in hosts_of.items() if outcome.code for name in hosts]
+        if outcome.code:
+            failed += hosts
     if failed:
         console.print_error(f"primetime: failed on {plural(len(failed), 'host')}: {', '.join(failed)}")
     if hosts_of and all(outcome.code == NOT_FOUND for outcome in hosts_of):
-        _suggest_selection(topology, words, console)
+        _suggest_selection(topology, argv, console)
     if down:
         console.print_error(f"primetime: not run on {', '.join(down)}")
     results = [{"nodes": hosts, **outcome._asdict()} for outcome, hosts in hosts_of.items()]
     console.result({"topology": topology.name, "results": results, "down": down})
-    return 1 if failed else 3 if down else 0
+    if failed:
+        return 1
+    return 3 if down else 0
 
 
 def _suggest_selection(topology: Topology, words: list[str], console: Console) -> None:

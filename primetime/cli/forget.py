@@ -71,10 +71,18 @@ def read_names(file: str) -> list[str]:
             hint = "write one name a line, and give a name that has this character as an argument"
             raise UsageError(f"{file}:{number}: {separator[0]!r} looks like part of a table", hint)
     texts = [text for line in lines for text in line.split("\ufeff")]  # it begins an appended file
-    names = [(name, text) for text in texts if (name := _PADDING.sub("", text))]
-    if padded := [text for name, text in names if name != text]:
+    names = []
+    padded = []
+    for text in texts:
+        name = _PADDING.sub("", text)
+        if not name:
+            continue
+        names.append(name)
+        if name != text:
+            padded.append(text)
+    if padded:
         notices.send(
             f"warning: {file}: the spaces around {plural(len(padded), 'name')} are ignored, as in {padded[0]!r}: "
             "if they belong to a name, give that name as an argument instead"
         )
-    return [name for name, _ in names]
+    return names

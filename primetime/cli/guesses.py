@@ -147,7 +147,12 @@ def _missing_option(word: str, options: Collection[str]) -> str:
     if f"--{word}" in options:
         return f"did you mean --{word}?"
     is_topology = any(file.stem == word for folder in search_path() for file in folder.glob("inventories/*.y*ml"))
-    fitting = ["-t"] if is_topology else [option for option, look in _VALUES.items() if re.fullmatch(look, word)]
+    fitting = [option for option, pattern in _VALUES.items() if re.fullmatch(pattern, word)]
+    if is_topology:
+        fitting = ["-t"]
     if word.partition("/")[0] in role_files("settings.py") and "--limit" in options:
         fitting.append("--role")
-    return next((f"did you mean {option} {shlex.quote(word)}?" for option in fitting if option in options), "")
+    for option in fitting:
+        if option in options:
+            return f"did you mean {option} {shlex.quote(word)}?"
+    return ""

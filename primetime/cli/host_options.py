@@ -59,6 +59,10 @@ def selection_of(arguments: argparse.Namespace, *, empty_is_all: bool = False) -
 
 
 def as_options(selection: Selection) -> list[str]:
-    """The selection as words of a command line."""
+    """The selection as arguments of a command line."""
     options = {"--node": selection.hosts, "--role": selection.roles, "--except": selection.excepted}
-    return [word for option, words in options.items() if words for word in (option, ",".join(words))]
+    arguments = []
+    for option, names in options.items():
+        if names:
+            arguments += [option, ",".join(names)]
+    return arguments

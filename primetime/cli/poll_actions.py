@@ -90,8 +90,11 @@ def _require_show_and_poll(topology: Topology, arguments: argparse.Namespace) ->
 
 def _likely_show(topology: Topology) -> str:
     """The broadcast that is on air or next, or else the last declared show."""
-    coming = [each for name in topology.shows if (each := series.next_broadcast(topology, name, datetime.now(UTC)))]
-    return min(coming, key=lambda each: each.begins).name if coming else ("SHOW", *topology.shows)[-1]
+    broadcasts = [series.next_broadcast(topology, name, datetime.now(UTC)) for name in topology.shows]
+    coming = [broadcast for broadcast in broadcasts if broadcast]
+    if coming:
+        return min(coming, key=lambda broadcast: broadcast.begins).name
+    return topology.shows[-1] if topology.shows else "SHOW"
 
 
 def _print_result(

@@ -96,10 +96,11 @@ def print_expiry(console: Console, name: str) -> None:
 
 def print_endpoints(console: Console, inventory: Inventory, without: Collection[str] = ()) -> None:
     """Print a table of the hosts with their endpoints. A terminal gets the endpoints only with --verbose."""
-    nodes, rows = [node for node in inventory.topology.nodes if node.name not in without], []
+    nodes = [node for node in inventory.topology.nodes if node.name not in without]
     if sys.stdout.isatty() and not console.verbose:
         print_hosts(console, inventory, nodes)
         return
+    rows = []
     for node in nodes:
         address = inventory.located[node.name].address
         for group, endpoint in inventory.endpoints(node, inventory.settings(node)):

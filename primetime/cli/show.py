@@ -218,17 +218,12 @@ def _launch_times(topology: Topology, console: Console) -> dict[str, Any]:
 
 
 def _print_calendar(console: Console, shows: list[dict[str, Any]], changes: Iterable[Change], size: str) -> None:
-    rows = [
-        (
-            show["show"],
-            show["local"],
-            f"{show['lead_s'] / 60:.0f}m",
-            str(show["collectors"]),
-            "unknown" if show["cost"] is None else f"{show['cost']:.2f}",
-            f"too few: needs {show['needed']}, raise max" if show["short"] else "",
-        )
-        for show in shows
-    ]
+    rows = []
+    for show in shows:
+        lead = f"{show['lead_s'] / 60:.0f}m"
+        cost = "unknown" if show["cost"] is None else f"{show['cost']:.2f}"
+        warning = f"too few: needs {show['needed']}, raise max" if show["short"] else ""
+        rows.append((show["show"], show["local"], lead, str(show["collectors"]), cost, warning))
     head = ("show", "begins", "lead", "collectors", "cost", "warning")
     console.print(table(rows, head))
     console.print(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from primetime.core import inputs
@@ -56,12 +57,8 @@ def print_audience(postgres: psycopg.Connection[Any], show: str, parts: list[run
     if returns and returns[0].show == show:
         console.print(f"\n{plural(returns[0].viewers, 'viewer')}")
         others = {other.show: (other.viewers, other.also_here) for other in returns[1:]}
-        for what, shares in (("other show", others), ("audience", audiences)):
-            if shares:
-                rows = [
-                    (name, f"{of:,}", f"{here:,}", f"{100 * here / of:.0f} %") for name, (of, here) in shares.items()
-                ]
-                console.print(f"\n{table(rows, (what, 'viewers', 'also here', 'share'))}")
+        _print_shares(console, "other show", others)
+        _print_shares(console, "audience", audiences)
     else:
         console.print("\nreturning viewers and audiences are known after the show")
     console.result(
@@ -70,10 +67,17 @@ def print_audience(postgres: psycopg.Connection[Any], show: str, parts: list[run
             "parts": [vars(part) | {"a_minute": round(part.a_minute, 1)} for part in by_part],
             "events_in_no_part": outside,
             "retention": [vars(other) for other in returns],
-            "audiences": {name: {"viewers": of, "here": here} for name, (of, here) in audiences.items()},
+            "audiences": {name: {"viewers": size, "here": here} for name, (size, here) in audiences.items()},
         }
     )
     return 0
+
+
+def _print_shares(console: Console, heading: str, shares: Mapping[str, tuple[int, int]]) -> None:
+    """`shares` has the viewers of each group, and how many of them are also in this show."""
+    rows = [(name, f"{size:,}", f"{here:,}", f"{100 * here / size:.0f} %") for name, (size, here) in shares.items()]
+    if rows:
+        console.print(f"\n{table(rows, (heading, 'viewers', 'also here', 'share'))}")
 
 
 def _row(part: PartAudience) -> tuple[str, ...]:

@@ -124,7 +124,8 @@ def _print_overview(console: Console, has_table: bool, overview: Overview, away:
 
 def _print_repairs(console: Console, topology: Topology, troubled: list[Health]) -> None:
     for health in troubled:
-        if units := dict.fromkeys(fault.unit for fault in health.faults if fault.unit):
+        units = dict.fromkeys(fault.unit for fault in health.faults if fault.unit)
+        if units:
             console.print(f"next: {topology.command('ssh', health.node.name)} -- systemctl restart {' '.join(units)}")
     if any(fault.needs_converge for health in troubled for fault in health.faults):
         console.print(f"next: {topology.command('converge')}")

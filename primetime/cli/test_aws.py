@@ -28,7 +28,8 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def require_consistent(arguments: argparse.Namespace) -> None:
     if arguments.aws is None:
-        if given := [name for name in OPTIONS if getattr(arguments, name)]:
+        given = [name for name in OPTIONS if getattr(arguments, name)]
+        if given:
             raise UsageError(f"--{given[0]} needs --aws", hint="add it with a region, or remove the option")
     elif not re.fullmatch(r"[a-z]+(-[a-z]+)+-\d+", arguments.aws):
         raise UsageError(f"--aws {arguments.aws!r} is not a region", hint="write one like eu-central-1")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+from pathlib import Path
+from typing import Any
 
 from primetime.cli import add_topology, next_steps
 from primetime.cli.host_options import add_selection, selection_of
@@ -38,33 +40,33 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.drift and arguments.junit:
         raise UsageError("--drift runs no checks, so it excludes --junit", hint="remove one of them")
     file = junit_file(arguments.junit, "verify")
-    topology, selection = load(arguments.topology), selection_of(arguments, empty_is_all=True)
+    topology = load(arguments.topology)
+    selection = selection_of(arguments, empty_is_all=True)
     if arguments.drift:
         return _drift(topology, selection, console)
     report = verify(topology, selection, reporter=console)
     if file:
-        from primetime.project.role_matrix import junit  # imported late, because it loads all of validate
-
-        outputs.write(file, junit.of_checks(report.results))
-    for result in report.results if console.verbose else ():
-        if result.details:
-            console.print(masked(f"{result.node}: {result.role}: {result.check}: {result.place}".rstrip()))
-            console.print(masked(result.details))
+        _write_junit(file, report)
+    if console.verbose:
+        _print_evidence(report, console)
     print_checks(console, report)
     if undeclared := provider_for(topology).list_undeclared():
         console.print(changes.undeclared_sentence(topology, undeclared))
     _print_next_step(topology, report, console)
-    console.result(
-        {
-            "checked": report.checked,
-            "failed": [_as_json(finding) for finding in report.failed],
-            "following": [_as_json(finding) for finding in report.following],
-            "rendered": [_as_json(finding) for finding in report.skipped],
-            **({"notes": list(report.notes)} if report.notes else {}),
-            "verdict": report.verdict.to_json(),
-        }
-    )
+    console.result(_report_as_json(report))
     return report.verdict.exit_code()
+
+
+def _write_junit(file: Path, report: VerifyReport) -> None:
+    from primetime.project.role_matrix import junit  # imported late, because it loads all of validate
+
+    outputs.write(file, junit.of_checks(report.results))
+
+
+def _print_evidence(report: VerifyReport, console: Console) -> None:
+    for result in report.results:
+        if result.details:
+            console.print(masked(f"{result.node}: {result.role}: {result.check}:\n{result.details}"))
 
 
 def _print_next_step(topology: Topology, report: VerifyReport, console: Console) -> None:
@@ -95,18 +97,30 @@ def _drift(topology: Topology, selection: Selection, console: Console) -> int:
     console.print(f"{plural(len(drift.differing), 'difference')}, {plural(report.operations, 'operation')} checked")
     if report.down:
         console.print_error(f"primetime: not checked: {', '.join(report.down)}")
-    console.result(
-        {
-            **({"error": "\n".join(errors)} if errors else {}),
-            "down": list(report.down),
-            "drift": [planned.to_json() for planned, _ in drift.differing],
-            "accepted": [
-                {"node": planned.node, "operation": planned.operation, "owner": by.owner, "until": str(by.until)}
-                for planned, by in drift.accepted
-            ],
-        }
-    )
-    return 1 if errors else 3 if drift.differing or report.down else 0
+    result: dict[str, Any] = {"error": "\n".join(errors)} if errors else {}
+    result["down"] = list(report.down)
+    result["drift"] = [planned.to_json() for planned, _ in drift.differing]
+    result["accepted"] = [
+        {"node": planned.node, "operation": planned.operation, "owner": accepted.owner, "until": str(accepted.until)}
+        for planned, accepted in drift.accepted
+    ]
+    console.result(result)
+    if errors:
+        return 1
+    return 3 if drift.differing or report.down else 0
+
+
+def _report_as_json(report: VerifyReport) -> dict[str, Any]:
+    result: dict[str, Any] = {
+        "checked": report.checked,
+        "failed": [_as_json(finding) for finding in report.failed],
+        "following": [_as_json(finding) for finding in report.following],
+        "rendered": [_as_json(finding) for finding in report.skipped],
+    }
+    if report.notes:
+        result["notes"] = list(report.notes)
+    result["verdict"] = report.verdict.to_json()
+    return result
 
 
 def _as_json(finding: Finding) -> dict[str, str]:
