@@ -64,32 +64,39 @@ def _server(host: Host) -> ReachedServer:
 def _declared_resources(state: State, host: Host) -> dict[str, list[str]]:
     """The things that a host's operations name in their arguments, by kind. The effects of commands are unknown."""
     kinds = ("paths", "files", "absent", "units", "packages", "users", "groups", "sysctls")
-    found: dict[str, list[str]] = {kind: [] for kind in kinds}
+    by_kind: dict[str, list[str]] = {kind: [] for kind in kinds}
     data = list(data_dirs(host.groups))
     for operation in state.ops[host].values():
         function, given = pyinfra_patches.call_of(operation)
-        path = str(given.get("dest") or given.get("path") or given.get("into"))
-        if path.startswith("/") and not is_within(path := posixpath.normpath(path), "/run"):
+        path = posixpath.normpath(str(given.get("dest") or given.get("path") or given.get("into")))
+        if path.startswith("/") and not is_within(path, "/run"):
             is_of_system = is_within(path, "/etc") or is_within(path, "/usr/share/man")
             if not given.get("present", True):
-                found["absent"].append(path)
-            elif function != "get":  # its `dest` is on this machine
-                is_configuration = function in _CONFIG_OPERATIONS or (is_of_system and function != "data_folder")
-                (found["paths"] if is_configuration else data).append(path)
-                found["files"] += [path] if function in _CONFIG_OPERATIONS else []
+                by_kind["absent"].append(path)
+            elif function == "get":  # its `dest` is on this machine
+                continue
+            elif function in _CONFIG_OPERATIONS:
+                by_kind["paths"].append(path)
+                by_kind["files"].append(path)
+            elif is_of_system and function != "data_folder":
+                by_kind["paths"].append(path)
+            else:
+                data.append(path)
         elif function == "service" and "service" in given:
-            found["units"].append(given["service"])
+            by_kind["units"].append(given["service"])
         elif function == "packages":
             names = [given["packages"]] if isinstance(given.get("packages"), str) else given.get("packages") or ()
-            found["packages"] += [name.partition("=")[0] for name in names if isinstance(name, str)]
+            by_kind["packages"] += [name.partition("=")[0] for name in names if isinstance(name, str)]
         elif function in ("system_user", "user") and "user" in given:
-            found["users"].append(given["user"])
+            by_kind["users"].append(given["user"])
         elif function in ("system_group", "group") and "group" in given:
-            found["groups"].append(given["group"])
+            by_kind["groups"].append(given["group"])
         elif function == "kernel_settings":
-            found["sysctls"] += given.get("wanted", ())
+            by_kind["sysctls"] += given.get("wanted", ())
+
+    def is_data(path: str) -> bool:
+        return any(is_within(path, folder) for folder in data)
+
     for kind in ("paths", "absent"):
-        found[kind] = [
-            path for path in found[kind] if path != str(on_server.HOSTS) and not any(is_within(path, of) for of in data)
-        ]
-    return {**found, "data": data}
+        by_kind[kind] = [path for path in by_kind[kind] if path != str(on_server.HOSTS) and not is_data(path)]
+    return {**by_kind, "data": data}

@@ -36,13 +36,17 @@ class MaskedSecret(ValueError):
 
 def list_warnings() -> list[str]:
     """A sentence for each line of the project that has formatted a secret. No search finds a mask that was hashed."""
-    return [
-        f"{path.relative_to(project())}:{line} uses the text <secret {name}> instead of the secret, so a hash or "
-        "encoding of it can be guessed: use its .text, or its .name for a message"
-        for file, line, name in sorted(formatting_lines)
-        if (path := Path(project(), file)).is_relative_to(project()) and path.is_file()
-        if not path.is_relative_to(PACKAGE) and "site-packages" not in path.parts
-    ]
+    warnings = []
+    for file, line, name in sorted(formatting_lines):
+        path = Path(project(), file)
+        is_in_project = path.is_relative_to(project()) and path.is_file()
+        is_library = path.is_relative_to(PACKAGE) or "site-packages" in path.parts
+        if is_in_project and not is_library:
+            warnings.append(
+                f"{path.relative_to(project())}:{line} uses the text <secret {name}> instead of the secret, so a hash "
+                "or encoding of it can be guessed: use its .text, or its .name for a message"
+            )
+    return warnings
 
 
 def refuse_in(given: object) -> None:

@@ -78,10 +78,13 @@ def _arguments(given: str | Template, others: Mapping[str, Any]) -> dict[str, An
     """The template and its values as arguments of files.template."""
     if not isinstance(given, Template):
         return {"src": given, **others}
-    if unknown := [name for name in others if not name.startswith("_")]:  # pyinfra's global arguments
+    unknown = [name for name in others if not name.startswith("_")]  # pyinfra's global arguments begin so
+    if unknown:
         raise TypeError(f"keep() has no option {unknown[0]}: pass the template's values to template()")
-    src, values = given.path, dict(given.values)
-    if hidden := {name: values.pop(name) for name in sorted(_OPTIONS & values.keys())}:
+    src = given.path
+    values = dict(given.values)
+    hidden = {name: values.pop(name) for name in sorted(_OPTIONS & values.keys())}
+    if hidden:
         start = "".join(f"{{% set {name} = hidden_values.{name} %}}" for name in hidden)
         values |= {"src": StringIO(start + Path(state.cwd or "", src).read_text()), "hidden_values": hidden}
     return {"src": src, **values, **others}

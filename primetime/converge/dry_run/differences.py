@@ -84,9 +84,14 @@ def files(host: Host, commands: Sequence[PyinfraCommand], masks: Masks) -> list[
     texts = [str(command) for command in commands if isinstance(command, StringCommand)]
     uploads = [command for command in commands if isinstance(command, FileUploadCommand)]
     written = ["\n".join(_difference(host, upload, masks)) for upload in uploads]
-    written += [f"{found[1]}: written (a secret, so no diff)" for found in map(_SECRET_FILE.search, texts) if found]
-    deleted = [f"{path}: removed" for each in commands if isinstance(each, DeletionCommand) for path in each.expected]
-    return written or deleted + list(filter(None, map(_other_change, texts)))  # beside a write, they only prepare it
+    secret_files = filter(None, map(_SECRET_FILE.search, texts))
+    written += [f"{match[1]}: written (a secret, so no diff)" for match in secret_files]
+    if written:
+        return written  # the other commands only prepare the writes
+    deletions = [command for command in commands if isinstance(command, DeletionCommand)]
+    deleted = [f"{path}: removed" for deletion in deletions for path in deletion.expected]
+    other_changes = filter(None, map(_other_change, texts))
+    return [*deleted, *other_changes]
 
 
 def _other_change(command: str) -> str:
@@ -97,16 +102,20 @@ def _other_change(command: str) -> str:
 
 
 def _difference(host: Host, command: FileUploadCommand, masks: Masks) -> Sequence[str]:
-    wanted, (_, current) = _local_lines(command.src), _read_remote_file(host, command.dest)
+    wanted = _local_lines(command.src)
+    _, current = _read_remote_file(host, command.dest)
     if current is None:
         return [f"{command.dest}: new file"]
     if wanted is None or _lines(current) is None:
         return [f"{command.dest}: changed (binary or too large for a diff)"]
-    now, then = f"{command.dest} (on the host)", f"{command.dest} (declared)"
-    lines = difflib.unified_diff(_lines(current) or [], wanted, now, then, lineterm="", n=1)
+    on_host = f"{command.dest} (on the host)"
+    declared = f"{command.dest} (declared)"
+    lines = difflib.unified_diff(_lines(current) or [], wanted, on_host, declared, lineterm="", n=1)
     shown = [masks.hide(line) for line in lines]
     more = len(shown) - MAX_LINES
-    return [*shown[:MAX_LINES], *([f"... and {plural(more, 'more line')}"] if more > 0 else [])]
+    if more > 0:
+        return [*shown[:MAX_LINES], f"... and {plural(more, 'more line')}"]
+    return shown
 
 
 def _is_fetched_later(source: Any) -> bool:

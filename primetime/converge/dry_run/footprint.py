@@ -52,13 +52,11 @@ class Footprint:
         paths = {path.rstrip(":,.") for path in _PATH.findall(text)}
         names = {path for path in paths if not path.startswith(_IGNORED_PREFIXES) and path not in _TEMP_FOLDERS}
         names |= {f"unit:{unit}" for unit in _UNIT.findall(text)}
-        names |= {
-            f"unit:{word}"
-            for words in _SYSTEMCTL.findall(text)
-            for word in _arguments(words)
-            if word not in _SYSTEMCTL_VERBS | _PROPERTIES
-        }
-        names |= {f"account:{word}" for words in _ACCOUNT.findall(text) for word in _arguments(words)}
+        for arguments in _SYSTEMCTL.findall(text):
+            units = set(_arguments(arguments)) - _SYSTEMCTL_VERBS - _PROPERTIES
+            names |= {f"unit:{unit}" for unit in units}
+        for arguments in _ACCOUNT.findall(text):
+            names |= {f"account:{account}" for account in _arguments(arguments)}
         names |= {f"setting:{word}" for word in _SYSCTL_KEY.findall(text)}
         if _FIREWALL.search(text):
             names.add("unit:primetime-firewall")
@@ -94,5 +92,6 @@ def _touches(command: Footprint, fact: Footprint) -> bool:
 
 
 def _names_overlap(touched: str, asked: str, touched_itself: bool, asked_itself: bool) -> bool:
-    below, above = asked.startswith(f"{touched}/"), touched.startswith(f"{asked}/")
+    below = asked.startswith(f"{touched}/")
+    above = touched.startswith(f"{asked}/")
     return touched == asked or (below and not touched_itself) or (above and not asked_itself)

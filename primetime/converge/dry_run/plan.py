@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from pyinfra.api.host import Host
@@ -25,16 +25,18 @@ def changes(predictions: Sequence[Prediction]) -> list[Change]:
 def planned_operations(state: State, predictions: Sequence[Prediction], masks: Masks) -> list[dict[str, Any]]:
     """All operations in execution order, with the files and services that they change."""
     hosts: Mapping[str, Host] = {host.name: host for host in state.inventory}
-    digests = on_each(  # first, since they read the files that the differences need too
-        hosts.values(),
-        lambda host: iter([differences.digest(host, each.commands) for each in predictions if each.host == host.name]),
-    )
+
+    def digests_of(host: Host) -> Iterator[str]:
+        digests = [differences.digest(host, each.commands) for each in predictions if each.host == host.name]
+        return iter(digests)
+
+    digests = on_each(hosts.values(), digests_of)  # first, since they read the files that the differences need too
     shown = set[tuple[str, str]]()
 
     def files(each: Prediction) -> list[str]:
         """Several roles of a host may declare the same file. Its difference belongs to the first one."""
-        found = differences.files(hosts[each.host], each.commands, masks)
-        new = [difference for difference in found if (each.host, difference) not in shown]
+        of_operation = differences.files(hosts[each.host], each.commands, masks)
+        new = [difference for difference in of_operation if (each.host, difference) not in shown]
         shown.update((each.host, difference) for difference in new)
         return new
 
@@ -61,13 +63,13 @@ def performed_changes(state: State) -> list[Change]:
     for host, operations in state.ops.items():
         for op_hash, data in operations.items():
             nested[host, data.parent_op_hash].append(op_hash)
-    return [
-        Change(host.name, operation_name(state, op_hash), deploy_title(state, op_hash))
-        for outer in state.get_op_order()
-        for host in state.inventory
-        for op_hash in (outer, *nested[host, outer])
-        if _changed(state, host, op_hash)
-    ]
+    performed = []
+    for outer in state.get_op_order():
+        for host in state.inventory:
+            for op_hash in (outer, *nested[host, outer]):
+                if _changed(state, host, op_hash):
+                    performed.append(Change(host.name, operation_name(state, op_hash), deploy_title(state, op_hash)))
+    return performed
 
 
 def _changed(state: State, host: Host, op_hash: str) -> bool:

@@ -19,18 +19,26 @@ class MemberStep:
     """`inventory` has the members of the first of `steps`. `limit` names the hosts of the run; empty means all."""
 
     def __init__(self, declared: Inventory, limit: Collection[str]) -> None:
-        self._topology, self._recorded = declared.topology, member_record.read(declared.topology)
+        self._topology = declared.topology
+        self._recorded = member_record.read(declared.topology)
         self._present, self._is_known = (self._recorded, True) if self._recorded else member_record.survey(declared)
         self._unstarted = unstarted.undeclared_members(declared, self._present)
         self.steps = membership.route(self._present, declared.fixed, self._unstarted)
-        self.inventory = member_record.at_step(declared, step := self.steps[0])
+        self.inventory = member_record.at_step(declared, self.steps[0])
         for later in self.steps[1:]:
             for node in membership.arranged(declared.topology, later).nodes:
                 heap_mb(node)  # fails for a host that is too small
-        leaving = {name for group in GROUPS for name in step.leaving(group) if name in step.hosts}
-        store = leaving | {node.name for node in self.inventory.fixed if set(node.groups) & set(store_ports.UNITS)}
+        store = self._hosts_of_store()
         self._is_staged = membership.is_staged(self.steps)
-        self._has_store, self._has_all = not limit or bool(store & set(limit)), not limit or store <= set(limit)
+        self._has_store = not limit or bool(store & set(limit))
+        self._has_all = not limit or store <= set(limit)
+
+    def _hosts_of_store(self) -> set[str]:
+        """The hosts that have one of its daemons, or lose one in this step."""
+        step = self.steps[0]
+        leaving = {name for group in GROUPS for name in step.leaving(group)}
+        with_daemons = {node.name for node in self.inventory.fixed if set(node.groups) & set(store_ports.UNITS)}
+        return leaving.intersection(step.hosts) | with_daemons
 
     @property
     def remaining(self) -> list[str]:
@@ -59,7 +67,8 @@ class MemberStep:
 
     def begin(self, progress: Progress) -> None:
         """Check, and record the step, so that it continues after an interruption. Only then may a member stop."""
-        step, present = self.steps[0], self._present
+        step = self.steps[0]
+        present = self._present
         if not self._has_store:
             redis = {**present.members, REDIS: step.members[REDIS]}
             self._record(replace(present, hosts=step.hosts, members=redis))
@@ -68,7 +77,8 @@ class MemberStep:
             progress(str(step))
         self.check(progress)
         # If no member with data stays, the role may refuse, and the operator may declare the old ones again.
-        if all(set(old) & set(step.members[group]) for group in GROUPS if (old := present.members.get(group))):
+        with_data = [group for group in GROUPS if present.members.get(group)]
+        if all(set(present.members[group]) & set(step.members[group]) for group in with_data):
             self._record(step)
 
     def end(self) -> None:
@@ -78,7 +88,8 @@ class MemberStep:
 
     def _list_stopping(self, group: str) -> list[str]:
         """The members with data that this run takes away. An earlier run of the step may have stopped them."""
-        step, stopping = self.steps[0], []
+        step = self.steps[0]
+        stopping = []
         for name in step.leaving(group):
             if name not in step.hosts or group in self._unstarted.get(name, ()):
                 continue

@@ -63,8 +63,10 @@ def keep_start_order() -> None:
 
 
 def _order_without(state: State, left_out: Container[str]) -> list[str]:
-    nested = {name for operations in state.ops.values() for name, data in operations.items() if data.parent_op_hash}
-    chains = [
-        [name for name in host.op_hash_order if name not in left_out and name not in nested] for host in state.inventory
-    ]
+    nested = set[str]()
+    for operations in state.ops.values():
+        nested.update(name for name, data in operations.items() if data.parent_op_hash)
+    chains = []
+    for host in state.inventory:
+        chains.append([name for name in host.op_hash_order if name not in left_out and name not in nested])
     return in_start_order(chains, lambda operation: state.op_meta[operation].op_order)

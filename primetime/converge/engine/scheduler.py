@@ -7,7 +7,7 @@ host. A part is a service, or a step after a role's services have started (`hbas
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Container, Mapping, Sequence
 from contextlib import nullcontext
 from itertools import pairwise
 from typing import Any
@@ -33,11 +33,16 @@ def run_ops(state: State, parts: Mapping[str, str], only: Mapping[Host, Collecti
     """
     order = list(parts)
     hosts = {name: _hosts_to_run(state, name, only) for name in order}
-    chains = {host.name: [name for name in host.op_hash_order if name in parts] for host in state.inventory}
+    chains = {host.name: chain_of(host, parts) for host in state.inventory}
     state.is_executing = True
     failed_before = len(state.failed_hosts)
     _run_all(state, order, hosts, waits_for(chains, order, parts))
     return len(state.failed_hosts) == failed_before
+
+
+def chain_of(host: Host, operations: Container[str]) -> list[str]:
+    """Those of the operations that a host has, in its own order."""
+    return [name for name in host.op_hash_order if name in operations]
 
 
 def _hosts_to_run(state: State, name: str, only: Mapping[Host, Collection[str]] | None) -> list[Host]:

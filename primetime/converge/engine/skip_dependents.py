@@ -42,7 +42,7 @@ class Dependants(BaseStateCallback):
         self.parts = parts_of(state)
         for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
             self._failed.add(host)
-            lost = {part for group in host.groups for part in [group] if group in daemons(group)}
+            lost = {group for group in host.groups if group in daemons(group)}
             self._stop_rolling_operations(state, host, lost, f"{host.name} is unreachable")
             self._skip_dependants(state, host, lost, f"{host.name} is unreachable")
 

@@ -44,8 +44,9 @@ def working_folder() -> Path:
     """
     if project() == REPO and not INSTALLED:
         return REPO
-    places, left_out = search_path(), ("templates", "__pycache__")
-    links = {path.name: path for place in places for path in place.glob("[!.]*") if path.name not in left_out}
+    places = search_path()
+    entries = [path for place in places for path in place.glob("[!.]*")]
+    links = {path.name: path for path in entries if path.name not in ("templates", "__pycache__")}
     links["primetime"] = PACKAGE
     copies: dict[str, Path] = {}
     folders = [path for place in places for path in sorted((place / "templates").glob("[!.]*"))]

@@ -21,8 +21,10 @@ def observed(state: ProjectState) -> Iterator[None]:
     A role may rightly have no operation on a host, so operations alone would not show it.
     """
     own = filter(role_folders.is_own, {role(group) for host in state.active_hosts for group in host.groups})
-    named, top = role_folders.named_in_deploy(), f"{project()}/roles/"
-    unseen, before = {name for name in own if name in named or not needs_no_line(name)}, sys.getprofile()
+    named = role_folders.named_in_deploy()
+    unseen = {name for name in own if name in named or not needs_no_line(name)}
+    top = f"{project()}/roles/"
+    before = sys.getprofile()
 
     def observe(frame: FrameType, event: str, _: object) -> None:
         if event == "call" and frame.f_code.co_filename.startswith(top) and _does_work(frame):
@@ -35,7 +37,8 @@ def observed(state: ProjectState) -> Iterator[None]:
         yield
     finally:
         sys.setprofile(before)
-    for name in sorted(unseen.difference(*(applied.values() for applied in state.role_of.values()))):
+    with_operations = {name for of_host in state.role_of.values() for name in of_host.values()}
+    for name in sorted(unseen - with_operations):
         remedy = f'call it there, or take "{name}" out of that file' if needs_no_line(name) else "call it there"
         state.warnings.append(f"the role {name} is not applied: deploy.py runs no code of roles/{name}/: {remedy}")
 

@@ -29,10 +29,11 @@ def is_declared(state: State, host: Host, op_hash: str) -> bool:
 
 def declared_among(changes: Sequence[tuple[str, str]], state: ProjectState) -> list[tuple[str, str]]:
     """The (host, operation) of a converge's changes that the project has declared."""
-    own = [(host, op_hash) for host in state.inventory for op_hash in state.declared_at if op_hash in state.ops[host]]
-    declared = {
-        (host.name, operation_name(state, op_hash)) for host, op_hash in own if is_declared(state, host, op_hash)
-    }
+    declared = set[tuple[str, str]]()
+    for host in state.inventory:
+        for op_hash in state.declared_at:
+            if op_hash in state.ops[host] and is_declared(state, host, op_hash):
+                declared.add((host.name, operation_name(state, op_hash)))
     return [change for change in changes if change in declared]
 
 

@@ -14,7 +14,7 @@ from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.engine.progress import ProgressTracker
-from primetime.converge.engine.scheduler import waits_for
+from primetime.converge.engine.scheduler import chain_of, waits_for
 from primetime.converge.engine.skip_dependents import Dependants, parts_of
 from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.mistakes import describe
@@ -35,7 +35,7 @@ def set_order(state: ProjectState) -> None:
 
 
 def _in_pyinfra_order(state: State, parts: Mapping[str, str]) -> list[str]:
-    chains = [[operation for operation in host.op_hash_order if operation in parts] for host in state.inventory]
+    chains = [chain_of(host, parts) for host in state.inventory]
     chains += [[before, after] for after, needed in waits_for({}, list(parts), parts).items() for before in needed]
     hosts = [SimpleNamespace(op_hash_order=chain) for chain in chains]
     view: Any = SimpleNamespace(inventory=hosts, op_meta=state.op_meta)

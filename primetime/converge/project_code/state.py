@@ -110,11 +110,13 @@ class ProjectState(OrderedState):
         op_data.command_generator = partial(self._announce, op_data.command_generator, itself)
         if not self.is_plain:
             return
-        lines, top = calling_lines(), f"{project()}/roles/"
+        lines = calling_lines()
         self.declared_at[op_hash] = lines[-1] if lines else ""
+        top = f"{project()}/roles/"
         roles = [line.removeprefix(top).partition("/")[0] for line in lines if line.startswith(top)]
-        if role := next((name for name in roles if name in host.groups), ""):
-            self.role_of[host.name][op_hash] = role
+        roles_of_host = [role for role in roles if role in host.groups]
+        if roles_of_host:
+            self.role_of[host.name][op_hash] = roles_of_host[0]
         masked_secrets.refuse_in_arguments(pyinfra_patches.full_name(op_data), pyinfra_patches.call_of(op_data)[1])
 
     def fail_role(self, host: Host, role: str, error: PrimetimeError) -> None:
