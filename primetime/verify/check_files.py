@@ -23,12 +23,12 @@ def is_built_in(file: Path) -> bool:
 
 def for_pytest() -> dict[Path, list[Path]]:
     """The folder of each role that has checks for pytest → the files that may hold them."""
-    files = {
-        folder: [file for pattern in _PATTERNS for file in folder.glob(pattern) if not is_built_in(file)]
-        for place in search_path()
-        for folder in sorted(place.glob("roles/*/"))
-    }
-    return {folder: paths for folder, paths in files.items() if paths}
+    by_folder = {}
+    for place in search_path():
+        for folder in sorted(place.glob("roles/*/")):
+            candidates = [file for pattern in _PATTERNS for file in folder.glob(pattern)]
+            by_folder[folder] = [file for file in candidates if not is_built_in(file)]
+    return {folder: files for folder, files in by_folder.items() if files}
 
 
 def role_groups(role: str) -> list[str]:

@@ -74,11 +74,14 @@ def _parse_exception(source: yaml_source.Source, index: int) -> AcceptedDrift:
     def refuse(problem: Problem | str, *key: str) -> UsageError:
         return UsageError(prefixed(f"{source.at(index, *key)}: exception {index + 1}: ", problem))
 
-    entry, names = source.data[index], [field.name for field in fields(AcceptedDrift)]
+    entry = source.data[index]
+    names = [field.name for field in fields(AcceptedDrift)]
     given = list(entry) if isinstance(entry, dict) else []
-    if unknown := [name for name in given if name not in names]:
+    unknown = [name for name in given if name not in names]
+    if unknown:
         raise refuse(Problem(f"unknown key {unknown[0]}", f"write {', '.join(names)}, and no others"), unknown[0])
-    if missing := [name for name in names if name not in given]:
+    missing = [name for name in names if name not in given]
+    if missing:
         raise refuse(Problem("keys are missing", f"add {', '.join(missing)}"))
     # as written, because YAML reads a ticket's number or the owner `no` as something else than text
     texts = {name: "" if entry[name] is None else " ".join(source.text_at(index, name).split()) for name in names}
@@ -105,17 +108,20 @@ def drift(plan: Sequence[Planned], exceptions: Sequence[AcceptedDrift], today: d
         node_role = (planned.node, planned.deploy)
         if planned.outcome == "same" or planned.follows or (_only_restarts(planned) and node_role in written):
             continue
-        if planned.repeats and not any(each.covers(planned) and each.until >= today for each in exceptions):
+        covering = [exception for exception in exceptions if exception.covers(planned)]
+        covering.sort(key=lambda exception: exception.until)
+        longest = covering[-1] if covering else None
+        if planned.repeats and not (longest and longest.until >= today):
             continue
         if planned.files:
             written.add(node_role)
-        covering = sorted((each for each in exceptions if each.covers(planned)), key=lambda each: each.until)
         used.update(covering)
-        if covering and covering[-1].until >= today:
-            accepted.append((planned, covering[-1]))
+        if longest and longest.until >= today:
+            accepted.append((planned, longest))
         else:
-            differing.append((planned, covering[-1] if covering else None))
-    return Drift(tuple(differing), tuple(accepted), tuple(each for each in exceptions if each not in used))
+            differing.append((planned, longest))
+    unused = tuple(exception for exception in exceptions if exception not in used)
+    return Drift(tuple(differing), tuple(accepted), unused)
 
 
 def notes(plan: Sequence[Planned]) -> tuple[str, ...]:

@@ -89,12 +89,12 @@ def live_node(inventory: Inventory, spec: NodeSpec, in_maintenance: frozenset[st
 
 def _restricted_flows(inventory: Inventory, address: str) -> tuple[Flow, ...]:
     """The ports for some users only. With `hardened: strict`, also those that are closed to the whole host."""
-    return tuple(
-        flow
-        for flow in inventory.flows
-        if flow.users and "/" not in flow.address and flow.seen_from(address).users
-        if inventory.topology.is_strict or flow.address == address or flow.open_to(address)
-    )
+    restricted = []
+    for flow in inventory.flows:
+        is_for_some_users = flow.users and "/" not in flow.address and flow.seen_from(address).users
+        if is_for_some_users and (inventory.topology.is_strict or flow.address == address or flow.open_to(address)):
+            restricted.append(flow)
+    return tuple(restricted)
 
 
 def observe_network(inventory: Inventory, answering: list[LiveNode], names: Collection[str]) -> Network:

@@ -59,12 +59,11 @@ class Network:
             raise Skipped("not tested on EC2 or through ssh, where no probes are sent")
         if not controller and len(self.listening) == 1 < len(node.peers("base")):
             raise Skipped("no other host could send probes")
-        return sorted(
-            sentence
-            for (source, target), sentences in self.wrong.items()
-            if target == node.address and (source == CONTROLLER) == controller
-            for sentence in sentences
-        )
+        wrong_packets: list[str] = []
+        for (source, target), sentences in self.wrong.items():
+            if target == node.address and (source == CONTROLLER) == controller:
+                wrong_packets += sentences
+        return sorted(wrong_packets)
 
     def listens(self, node: Any, endpoint: Any) -> bool:
         """Whether a process listens on the address and port of an endpoint."""
@@ -83,7 +82,8 @@ class Prober:
     """A host, or the control machine, that reports its ports and sends probes."""
 
     def __init__(self, name: str, address: str, command: list[str]) -> None:
-        self.name, self.address = name, address
+        self.name = name
+        self.address = address
         self._process = subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
         )
@@ -115,7 +115,7 @@ def listening(nodes: Mapping[str, tuple[str, str]]) -> Network:
     """Listening sockets of `nodes` (as for `probe_network`), without probes."""
     probers = _probers(nodes, scale_by_load(DEADLINE_S))
     try:
-        return Network({prober.name: tuple((t, a, p) for t, a, p in prober.answer()) for prober in probers}, None)
+        return Network({prober.name: _read_sockets(prober) for prober in probers}, None)
     finally:
         for prober in probers:
             prober.close()
@@ -153,48 +153,64 @@ def _probe_within(
             prober.close()
 
 
-def _probe(probers: list[Prober], every: list[Flow], targets: list[str]) -> Network:
+def _probe(probers: list[Prober], flows: list[Flow], targets: list[str]) -> Network:
     names = {prober.address: prober.name for prober in probers}
     with ThreadPoolExecutor(max_workers=len(probers)) as pool:
-
-        def on_all_probers(ask: Callable[[Prober], Any]) -> dict[str, Any]:
-            return dict(zip([prober.name for prober in probers], pool.map(ask, probers), strict=True))
-
-        def mismatches(by_sender: Mapping[str, list[Probe]], wanted_s: float) -> dict[str, list[Probe]]:
-            """Sender → probes with another outcome than declared."""
-            requests = {
-                name: [(*probe[:3], wanted_s if probe.wanted else BLOCKED_TIMEOUT_S) for probe in every]
-                for name, every in by_sender.items()
-            }
-            outcomes = on_all_probers(lambda prober: prober.answer(requests[prober.name]))
-            received = on_all_probers(lambda prober: prober.answer([]))
-            arrived = {
-                (source, p.address, port) for p in probers if p.name != CONTROLLER for source, port in received[p.name]
-            }
-            return {
-                prober.name: [
-                    probe
-                    for probe, outcome in zip(by_sender[prober.name], outcomes[prober.name], strict=True)
-                    if probe.wanted
-                    != (outcome in _ARRIVED_OUTCOMES or (prober.address, probe.address, probe.port) in arrived)
-                ]
-                for prober in probers
-            }
-
-        sockets = on_all_probers(lambda prober: prober.answer())
-        bound = {name: tuple((t, a, p) for t, a, p in found) for name, found in sockets.items() if name != CONTROLLER}
-        ports = {(transport, port) for found in bound.values() for transport, _, port in found}
-        found = mismatches({p.name: probes(every, p.address, targets, ports) for p in probers}, ALLOWED_TIMEOUT_S)
-        lost = {name: [probe for probe in every if probe.wanted] for name, every in found.items()}
+        sockets = _on_all(pool, probers, _read_sockets)
+        del sockets[CONTROLLER]
+        ports = {(transport, port) for of_host in sockets.values() for transport, _, port in of_host}
+        planned = {prober.name: probes(flows, prober.address, targets, ports) for prober in probers}
+        mismatches = _send(pool, probers, planned, ALLOWED_TIMEOUT_S)
+        lost = {}
+        for sender, mismatched in mismatches.items():
+            lost[sender] = [probe for probe in mismatched if probe.wanted]
         if any(lost.values()):  # a busy host may answer late, so these are sent again
-            lost = mismatches(lost, scale_by_load(ALLOWED_TIMEOUT_S))
+            lost = _send(pool, probers, lost, scale_by_load(ALLOWED_TIMEOUT_S))
     wrong: dict[tuple[str, str], tuple[str, ...]] = {}
-    for name, mismatched in found.items():
+    for sender, mismatched in mismatches.items():
         for probe in mismatched:
-            if not probe.wanted or probe in lost[name]:
-                key = (name, probe.address)
-                wrong[key] = (*wrong.get(key, ()), _message(name, names, probe))
-    return Network(bound, wrong)
+            if not probe.wanted or probe in lost[sender]:
+                key = (sender, probe.address)
+                wrong[key] = (*wrong.get(key, ()), _message(sender, names, probe))
+    return Network(sockets, wrong)
+
+
+def _send(
+    pool: ThreadPoolExecutor, probers: list[Prober], by_sender: Mapping[str, list[Probe]], wanted_s: float
+) -> dict[str, list[Probe]]:
+    """Send the probes. Returns sender → those with another outcome than declared."""
+
+    def send_probes(prober: Prober) -> Any:
+        request = []
+        for probe in by_sender[prober.name]:
+            timeout_s = wanted_s if probe.wanted else BLOCKED_TIMEOUT_S
+            request.append((*probe[:3], timeout_s))
+        return prober.answer(request)
+
+    outcomes = _on_all(pool, probers, send_probes)
+    received = _on_all(pool, probers, lambda prober: prober.answer([]))
+    datagrams = set[tuple[str, str, int]]()  # (source, target, port) of those that have arrived
+    for prober in probers:
+        if prober.name != CONTROLLER:
+            datagrams.update((source, prober.address, port) for source, port in received[prober.name])
+    mismatches: dict[str, list[Probe]] = {prober.name: [] for prober in probers}
+    for prober in probers:
+        for probe, outcome in zip(by_sender[prober.name], outcomes[prober.name], strict=True):
+            has_arrived = outcome in _ARRIVED_OUTCOMES or (prober.address, probe.address, probe.port) in datagrams
+            if has_arrived != probe.wanted:
+                mismatches[prober.name].append(probe)
+    return mismatches
+
+
+def _on_all(pool: ThreadPoolExecutor, probers: list[Prober], ask: Callable[[Prober], Any]) -> dict[str, Any]:
+    """The answer of each prober, by its name."""
+    names = [prober.name for prober in probers]
+    return dict(zip(names, pool.map(ask, probers), strict=True))
+
+
+def _read_sockets(prober: Prober) -> tuple[Listening, ...]:
+    """A prober's first message."""
+    return tuple((transport, address, port) for transport, address, port in prober.answer())
 
 
 def _message(source: str, names: Mapping[str, str], probe: Probe) -> str:

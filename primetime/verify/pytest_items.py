@@ -45,11 +45,14 @@ def groups_of_test(item: pytest.Item) -> list[str]:
     tops = [(place / "roles").resolve() for place in search_path()]
     folder = next((parent for parent in item.path.parents if parent.parent.resolve() in tops), None)
     marks = list(item.iter_markers_with_node("daemon"))  # those of the test come first, and replace its module's
-    marked = [group for owner, mark in marks if owner is marks[0][0] for group in mark.args]
+    nearest_marks = [mark for owner, mark in marks if owner is marks[0][0]]
+    marked = [group for mark in nearest_marks for group in mark.args]
     is_verify = folder is not None and item.path == folder / VERIFY
     constant = getattr(getattr(item, "module", None), "GROUP", None) if is_verify else None
+    if not (marked or is_verify):
+        return []
     try:
-        return groups_of(folder.name if folder else "", marked, constant) if marked or is_verify else []
+        return groups_of(folder.name if folder else "", marked, constant)
     except UsageError as error:
         raise pytest.UsageError(f"{item.location[0]}:{(item.location[1] or 0) + 1}: {error}") from None
 

@@ -141,14 +141,18 @@ class ResultWriter:
 
     def _results(self, item: pytest.Item, **outcome: Any) -> tuple[Result, ...]:
         """A result for each selected group of the test's host. A test without a host counts for all their hosts."""
-        job, backend = self._job, backend_of(item)
-        text, depth = masked(text_of(item, job.folder)), getattr(getattr(item, "function", None), "depth", 2)
-        return tuple(
-            replace(Result(node.name, label(group), text, False, depth=depth), **outcome)
-            for group in groups_of_case(item) or [job.folder.name]
-            for node in job.nodes
-            if group in job.groups and group in node.groups and (not backend or backend.node_name == node.name)
-        )
+        job = self._job
+        backend = backend_of(item)
+        text = masked(text_of(item, job.folder))
+        depth = getattr(getattr(item, "function", None), "depth", 2)
+        nodes = [node for node in job.nodes if not backend or backend.node_name == node.name]
+        results = []
+        for group in groups_of_case(item) or [job.folder.name]:
+            for node in nodes:
+                if group in job.groups and group in node.groups:
+                    result = Result(node.name, label(group), text, False, depth=depth)
+                    results.append(replace(result, **outcome))
+        return tuple(results)
 
     def _send_collection(self, collector: pytest.Collector, outcome: Outcome) -> None:
         self._has_tests = True

@@ -139,19 +139,23 @@ def _follow(process: subprocess.Popen[bytes], file: Path) -> tuple[list[Result],
     """Read events until the process ends. Returns the results, whether they are all, and whether it was killed."""
     results: dict[str, tuple[Result, ...]] = {}
     late: dict[str, float] = {}  # key → the limit that it exceeded
-    running, began = Event(limit_s=scale_by_load(CHECK_TIMEOUT_S)), time.monotonic()
-    pending, has_ended, is_collected, is_killed = b"", False, False, False
+    running = Event(limit_s=scale_by_load(CHECK_TIMEOUT_S))
+    began = time.monotonic()
+    pending = b""  # an unfinished line
+    has_ended = is_collected = is_killed = False
     with file.open("rb") as events:
         while not has_ended:
             pause(POLL_S)
             has_ended = process.poll() is not None
             *lines, pending = (pending + events.read()).split(b"\n")
-            for event in (msgspec.convert(json.loads(line), Event) for line in lines):
+            for line in lines:
+                event = msgspec.convert(json.loads(line), Event)
                 is_collected |= event.is_collected
                 if event.results:
                     results[event.key] = event.results
                 if event.limit_s:
-                    running, began = event, time.monotonic()
+                    running = event
+                    began = time.monotonic()
                 if event.warning:
                     notices.send(f"warning: {event.warning}")
             overdue_s = time.monotonic() - began - running.limit_s

@@ -20,6 +20,7 @@ from primetime.verify import collect, runner
 from primetime.verify.check_files import check_text, groups_of
 from primetime.verify.collect import Check
 from primetime.verify.live_node import LiveNode, live_node
+from primetime.verify.result import Result
 from primetime.verify.run import Finding
 from primetime.verify.ssh_backend import Unreachable
 
@@ -49,12 +50,14 @@ def wait_for_hosts(topology: Topology, progress: Progress, names: Collection[str
     inventory = observed(live(topology), names)
     if inventory.down:
         return
-    away = frozenset(maintenance.windows(topology))
-    chosen = set(names or (spec.name for spec in inventory.topology.nodes)) - away
-    if nodes := [live_node(inventory, spec, away) for spec in inventory.topology.nodes if spec.name in chosen]:
-        modules = collect.modules(group for node in nodes for group in node.groups)
-        for finding in runner.with_explained_assertions(modules, lambda: _wait(nodes, progress)):
-            notices.send(f"warning: not ready: {finding}: check it with {topology.command('verify')}")
+    in_maintenance = frozenset(maintenance.windows(topology))
+    chosen = [spec for spec in inventory.topology.nodes if not names or spec.name in names]
+    nodes = [live_node(inventory, spec, in_maintenance) for spec in chosen if spec.name not in in_maintenance]
+    if not nodes:
+        return
+    modules = collect.modules(group for node in nodes for group in node.groups)
+    for finding in runner.with_explained_assertions(modules, lambda: _wait(nodes, progress)):
+        notices.send(f"warning: not ready: {finding}: check it with {topology.command('verify')}")
 
 
 def awaited_checks(group: str) -> Iterator[Check]:
@@ -70,14 +73,24 @@ def _wait(nodes: list[LiveNode], progress: Progress) -> list[Finding]:
     """Return the checks that have not passed in time."""
     with ThreadPoolExecutor(runner.MAX_PARALLEL_CHECKS) as pool, runner.connected(nodes, pool, {}) as hosts:
         answering = [node for node in nodes if not isinstance(hosts[node.name], Unreachable)]
-        pending = [(node, check) for node in answering for group in node.groups for check in awaited_checks(group)]
+        pending: list[tuple[LiveNode, Check]] = []
+        for node in answering:
+            for group in node.groups:
+                pending += [(node, check) for check in awaited_checks(group)]
+
+        def run_check(pair: tuple[LiveNode, Check]) -> Result:
+            node, check = pair
+            return runner.run_check(node, check, hosts[node.name], Future())
+
         shown = None
         for _ in attempts(min(TIMEOUT_S * load_factor(), MAX_TIMEOUT_S), POLL_S):
-            results = pool.map(lambda pair: runner.run_check(pair[0], pair[1], hosts[pair[0].name], Future()), pending)
-            failed = {pair: run for pair, run in zip(pending, results, strict=True) if not (run.passed or run.skipped)}
-            if not (pending := list(failed)):
+            results = zip(pending, pool.map(run_check, pending), strict=True)
+            failed = {pair: result for pair, result in results if not (result.passed or result.skipped)}
+            pending = list(failed)
+            if not pending:
                 break
             if shown != pending[0]:
-                node, check = shown = pending[0]
+                shown = pending[0]
+                node, check = shown
                 progress(f"waiting for {node.name}: {check.role}: {check.text}")
     return [Finding(result.node, result.role, result.check, result.why) for result in failed.values()]

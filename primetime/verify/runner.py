@@ -99,11 +99,7 @@ def _run_built_in(
         with ThreadPoolExecutor(max_workers=1) as prober, ThreadPoolExecutor(workers) as clients:
             network = prober.submit(observe_network, inventory, answering, names)
             selected = [node for node in answering if node.name in names]
-            by_node = [
-                [(node, check) for check in _checks_of(node, settings_classes().items(), wanted)] for node in selected
-            ]
-            checks = [pair for turn in zip_longest(*by_node) for pair in turn if pair]  # all hosts work at once
-            checks.sort(key=lambda pair: _rank(pair[1]))
+            checks = _in_running_order(selected, wanted)
             running: list[Future[Result]] = []
             try:
                 for node, check in checks:  # those that need no shell do not wait for one
@@ -121,16 +117,28 @@ def _rank(check: Check) -> int:
     return 0 if check.is_slow else 2 if "network" in check.arguments else 1
 
 
+def _in_running_order(nodes: list[LiveNode], wanted: Callable[[str], bool]) -> list[tuple[LiveNode, Check]]:
+    """The checks by rank. Within a rank the hosts take turns, so that all of them work at once."""
+    by_node = []
+    for node in nodes:
+        by_node.append([(node, check) for check in _checks_of(node, settings_classes().items(), wanted)])
+    in_turns: list[tuple[LiveNode, Check]] = []
+    for turn in zip_longest(*by_node):
+        in_turns += filter(None, turn)
+    return sorted(in_turns, key=lambda pair: _rank(pair[1]))
+
+
 def _checks_of(
     node: LiveNode, classes: Iterable[tuple[str, type[RoleSettings]]], wanted: Callable[[str], bool]
 ) -> list[Check]:
-    return [
-        check
-        for group, cls in classes
-        if group in node.groups and wanted(label(group))
-        for check in collect.checks_of(group, node.settings(cls))
-        if not check.once or node.serving_peers(group)[0].name == node.name
-    ]
+    checks = []
+    for group, cls in classes:
+        if group not in node.groups or not wanted(label(group)):
+            continue
+        for check in collect.checks_of(group, node.settings(cls)):
+            if not check.once or node.serving_peers(group)[0].name == node.name:
+                checks.append(check)
+    return checks
 
 
 @contextmanager

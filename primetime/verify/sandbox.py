@@ -99,9 +99,8 @@ def process(host: Host, node: Any, unit: str) -> dict[str, str] | None:
 def restricts_network(host: Host, node: Any, unit: str) -> bool:
     """Whether the unit's own settings restrict its network access, apart from the host's firewall."""
     properties = _properties(host, node, unit)
-    families = [
-        family for line in properties if "RestrictAddressFamilies=" in line for family in line.split("=")[1].split()
-    ]
+    restrictions = [line.split("=")[1] for line in properties if "RestrictAddressFamilies=" in line]
+    families = " ".join(restrictions).split()
     return "-pIPAddressDeny=any" in properties or "AF_INET" not in families
 
 

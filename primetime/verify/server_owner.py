@@ -22,7 +22,8 @@ def replaced(host: Host, node: Any, *services: str) -> Iterable[str]:
     """Those services of packages that a role must have stopped. Raises Skipped if all are the owner's."""
     if not node.data.get("is_guest"):
         return services
-    if ours := [service for service in services if not packaged_services.is_of_owner(service, before(host))]:
+    ours = [service for service in services if not packaged_services.is_of_owner(service, before(host))]
+    if ours:
         return ours
     raise Skipped(f"the server had {', '.join(services)} before")
 

@@ -30,12 +30,11 @@ def _with_closed_ports(host: Host, node: Any) -> list[str]:
     """The services of groups that do not listen on all their ports."""
     network = Network({node.name: port_probe.sockets(host.run(port_probe.LIST).stdout)}, None)
     groups = [node.settings(cls) for group, cls in settings_classes().items() if group in node.groups]
-    return [
-        service
-        for group in groups
-        if not all(each.leader_only or network.listens(node, each) for each in group.exposes())
-        for service in group.services
-    ]
+    services: list[str] = []
+    for group in groups:
+        if not all(endpoint.leader_only or network.listens(node, endpoint) for endpoint in group.exposes()):
+            services += group.services
+    return services
 
 
 def _has_any_just_started(host: Host, services: list[str], within_s: float) -> bool:
