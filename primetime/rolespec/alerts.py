@@ -81,15 +81,15 @@ def of(groups: Iterable[str], overrides: Mapping[str, Any] | None = None) -> lis
     Raises UsageError for an invalid override.
     """
     every = {alert.name: alert for alerts in alerts_by_role().values() for alert in alerts}
-    for name, values in (overrides or {}).items():
+    overrides = overrides or {}
+    for name, values in overrides.items():
         _check(name, values, every)
-    there = {*groups, *role_folders.only_alerts()}
-    return [
-        replace(alert, **(overrides or {}).get(alert.name, {}))
-        for role, alerts in alerts_by_role().items()
-        for alert in alerts
-        if role in there
-    ]
+    roles = {*groups, *role_folders.only_alerts()}
+    chosen = []
+    for role, alerts in alerts_by_role().items():
+        if role in roles:
+            chosen += [replace(alert, **overrides.get(alert.name, {})) for alert in alerts]
+    return chosen
 
 
 def _check(name: str, values: Any, every: Mapping[str, Alert]) -> None:

@@ -76,11 +76,12 @@ def _needs_directly(part: str, other: str) -> bool:
 
 def missing(groups: Iterable[str]) -> dict[str, list[str]]:
     """Group → its dependencies that are missing in `groups`. Groups without missing dependencies are omitted."""
-    there = list(groups)
-    lacking = {
-        group: [need for need in needs(group) if need not in there] for group in there if group in settings_classes()
-    }
-    return {group: names for group, names in lacking.items() if names}
+    present = list(groups)
+    by_group = {}
+    for group in present:
+        if group in settings_classes():
+            by_group[group] = [need for need in needs(group) if need not in present]
+    return {group: lacking for group, lacking in by_group.items() if lacking}
 
 
 def missing_on_host(groups: Collection[str]) -> dict[str, list[str]]:

@@ -83,8 +83,10 @@ def _variables(folders: tuple[Path, ...], group: str) -> Mapping[str, Any]:
     for path in (path for path in _files(folders) if path.stem == group):
         values = _run(path)
         own = own_names(group, values)
-        if found := problems({name: value for name, value in _public(values).items() if name not in own}, str(path)):
-            raise UsageError(joined(found))
+        settings = {name: value for name, value in _public(values).items() if name not in own}
+        mistakes = problems(settings, str(path))
+        if mistakes:
+            raise UsageError(joined(mistakes))
         names = values.get(ALWAYS_RUNS, ())
         if not (isinstance(names, list | tuple | set) and all(isinstance(name, str) for name in names)):
             raise UsageError(f"{path}: {ALWAYS_RUNS} is not a list of names", 'write it like ["Web | Clear the cache"]')

@@ -23,8 +23,9 @@ def ordinary(groups: Collection[str]) -> tuple[str, ...]:
     if not role_folders.has_own_deploy():
         return ()
     patterns = ("deploy.py", "config.py", "group_data/all.py", "tasks/**/*.py")  # the code for hosts of any role
-    files = [file for pattern in patterns for file in project().glob(pattern) if file.is_file()]
-    return ("sudo",) if any(b"sudo" in file.read_bytes().lower() for file in files) else ()
+    paths = [path for pattern in patterns for path in project().glob(pattern)]
+    mentions_sudo = any(path.is_file() and b"sudo" in path.read_bytes().lower() for path in paths)
+    return ("sudo",) if mentions_sudo else ()
 
 
 def preinstalled_groups(groups: Collection[str]) -> list[str]:

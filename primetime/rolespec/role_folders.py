@@ -85,8 +85,8 @@ def named_in_deploy() -> set[str]:
     file = project() / "deploy.py"
     nodes = list(ast.walk(_parse_module(file))) if file.is_file() else []
     arguments = {node.value for node in nodes if isinstance(node, ast.keyword)}  # as in service="nginx"
-    arguments |= {item for node in arguments for item in ast.walk(node) if isinstance(item, ast.expr)}
-    return {str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in arguments}
+    within_arguments = {node for argument in arguments for node in ast.walk(argument)}
+    return {str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in within_arguments}
 
 
 def is_library(role: str) -> bool:

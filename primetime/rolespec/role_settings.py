@@ -98,12 +98,20 @@ def _link_aliases(cls: type) -> None:
     """Give both names of a declaration the value of the one that `cls` or its nearest base sets."""
     for old, new in _ALIASES.items():
         names = [name for name in (new, old) if not _is_annotated(cls, name)]  # a field is a setting of the role
-        by_class = ([vars(base)[name] for name in names if name in vars(base)] for base in cls.__mro__)
-        values = next(filter(None, by_class), [None])
+        values = _nearest_values(cls, names)
         if values[0] != values[-1]:
             raise TypeError(f"{cls.__module__}.{cls.__name__} declares both {new} and its alias {old}: remove {old}")
         for name in names:
             setattr(cls, name, values[0])
+
+
+def _nearest_values(cls: type, names: list[str]) -> list[object]:
+    """The values in the first class, from `cls` to its bases, that sets any of these names; or else [None]."""
+    for base in cls.__mro__:
+        values = [vars(base)[name] for name in names if name in vars(base)]
+        if values:
+            return values
+    return [None]
 
 
 def _is_annotated(cls: type, name: str) -> bool:

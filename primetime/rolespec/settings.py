@@ -225,7 +225,8 @@ def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
 
 def _texts(value: Any) -> list[str]:
     """The texts in a setting that is text or a list."""
-    return [item for item in (value if isinstance(value, (list, tuple)) else [value]) if isinstance(item, str)]
+    items = value if isinstance(value, (list, tuple)) else [value]
+    return [item for item in items if isinstance(item, str)]
 
 
 _NAMES = {int: "a whole number", float: "a number", str: "text", bool: "true or false", dict: "a mapping"}
