@@ -24,6 +24,7 @@ from primetime.converge import masked_secrets
 from primetime.converge.restart import state_of
 from primetime.core import version
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.topology.secrets.value import Value
 
 __all__ = [
@@ -43,31 +44,10 @@ __all__ = [
 ]
 
 _HASH = re.compile(r"[0-9a-f]{12,}(\.new|\.tar)?")  # with the remains of an interrupted `unpack_tar`
-_HAS_MOUNT = 'grep -qF -e " $(realpath "$f") " -e " $(realpath "$f")/" /proc/self/mountinfo'
-# $0 is the time to wait in seconds, followed by the packages. DPkg::Lock::Timeout does not apply to the lists' lock.
-REFRESH_LISTS = r"""
-until output=$(LC_ALL=C apt-get -q update --error-on=any 2>&1); do
-    if [[ $output != *"Could not get lock"* ]] || ((SECONDS >= $0)); then
-        echo "$output" >&2
-        apt-get -qq --simulate satisfy "$@" >/dev/null 2>&1
-        exit
-    fi
-    sleep 1
-done
-"""
-# $0 is debs.INSTALL, followed by its arguments. As on a prepared host, the packages' services are not enabled. After a
-# patch, the cache's versions may not fit the host's any more; then the host's own sources provide them.
-INSTALL_DISABLED = r"""
-enabled() { find "$(systemd-path systemd-system-conf)" -type l ! -lname /dev/null | sort; }
-before=$(enabled)
-bash -c "$0" "$@" || {
-    test -e /var/log/primetime-patch.log && shift && { apt-get -q update || true; } &&
-        DEBIAN_FRONTEND=noninteractive SYSTEMD_OFFLINE=1 apt-get -q -y install "$@"
-}
-code=$?
-comm -13 <(echo "$before") <(enabled) | xargs -r rm
-exit $code
-"""
+REFRESH_LISTS = program_beside(__file__, "refresh_lists.sh")
+INSTALL_DISABLED = program_beside(__file__, "install_disabled.sh")
+_DIFFERING_SYSCTLS = program_beside(__file__, "differing_sysctls.sh")
+_WITHOUT_MOUNTS = program_beside(__file__, "without_mounts.sh")
 
 
 @operation()
@@ -145,10 +125,7 @@ def refresh_package_lists(packages: Sequence[str], wait_s: int) -> Generator[Str
 def kernel_settings(wanted: Mapping[str, int]) -> Generator[StringCommand]:
     """Set kernel settings that this host can change. A container can change only those of its network."""
     pairs = " ".join(f"{key}={value}" for key, value in wanted.items())
-    differing = (
-        f"for pair in {pairs}; do file=/proc/sys/$(echo ${{pair%=*}} | tr . /); "
-        'test -w $file && test "$(cat $file)" != ${pair#*=} && echo $pair; done; true'
-    )
+    differing = shlex.join(["sh", "-c", _DIFFERING_SYSCTLS, "sh", *pairs.split()])
     due = str(host.get_fact(Command, command=differing) or "").split() if pairs else []
     if due:
         yield StringCommand("sysctl", "-q", "-w", *due)
@@ -217,7 +194,7 @@ def remove_other_versions(current: str) -> Generator[StringCommand]:
     if _HASH.fullmatch(present):
         others = [path for path in others if _HASH.fullmatch(path.removeprefix(stem))]
     if others:
-        unmounted = f'for f in {shlex.join(others)}; do {_HAS_MOUNT} || echo "$f"; done'
+        unmounted = shlex.join(["sh", "-c", _WITHOUT_MOUNTS, "sh", *others])
         others = str(host.get_fact(Command, command=unmounted) or "").splitlines()
     if others:
         yield StringCommand("rm", "-rf", *map(QuoteString, others))

@@ -18,9 +18,10 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import files
 
 from primetime.core.errors import UsageError
-from primetime.core.paths import REPO, project
+from primetime.core.paths import REPO, program_beside, project
 
 MAX_LINES = 4
+_TEST = program_beside(__file__, "test_configuration.sh")
 _LAST_LINE = "end-of-the-test"  # Redis cannot test a file, but it quotes the first invalid line and exits
 
 
@@ -39,10 +40,7 @@ class Parser:
     def test_command(self, text: str) -> str:
         """A shell command that always succeeds. The text is compressed, because an argument has at most 128 KiB."""
         packed = base64.b64encode(gzip.compress(text.encode(), mtime=0)).decode()
-        return (
-            f'(cd / && new=$(mktemp -p /tmp) && echo {packed} | base64 -d | gzip -d >"$new" && chmod 644 "$new" && '
-            f'sh -c {shlex.quote(self.command)} - "$new" 2>&1 | sed "s|$new|line|g"; rm -f "$new")'
-        )
+        return shlex.join(["sh", "-c", _TEST, "sh", self.command, packed])
 
     def find_problem(self, output: str) -> str:
         """The reason for a refusal in the output of `test_command`, or an empty string."""

@@ -13,37 +13,27 @@ from pyinfra.facts.server import Command
 from primetime.certificates import own_authority, pem
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.paths import program_beside
 from primetime.topology.secrets.value import Value
 
 __all__ = ["given", "own", "self_signed"]
 
 RENEW_BEFORE_S = 30 * 86_400  # before expiry
 
-# Prints `fine` if the owner, mode, name and expiry date are right.
-_CHECK_SCRIPT = """
-test "$(stat -c '%U %a' {dest} 2>/dev/null)" = '{user} 400' &&
-openssl x509 -in {dest} -noout -checkend {renewed_s} >/dev/null 2>&1 &&
-openssl x509 -in {dest} -noout -ext subjectAltName | grep -qxF '    {shown}' && echo fine || true
-"""
-_CREATE_SCRIPT = """
-set -e; umask 077; cd "$(mktemp -d)"; trap 'rm -rf "$PWD"' EXIT
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -out certificate -days {days} \
-    -subj '/CN={name}' -addext 'subjectAltName={names}' -addext basicConstraints=critical,CA:FALSE 2>/dev/null
-cat certificate key > both; chown {user}:{user} both; chmod 400 both; mv both {dest}
-"""
+_CHECK = program_beside(__file__, "check_certificate.sh")
+_CREATE = program_beside(__file__, "create_certificate.sh")
 
 
 @operation()
 def self_signed(dest: str, user: str, node: str, address: str, days: int) -> Generator[StringCommand]:
     """Create a self-signed certificate for `node` and `address`, with its key, in a file that only `user` can read."""
-    place = shlex.quote(dest)
-    alt_names = f"DNS:{node}, IP Address:{address}"
-    check = _CHECK_SCRIPT.format(dest=place, user=user, renewed_s=RENEW_BEFORE_S, shown=alt_names)
+    printed_names = f"DNS:{node}, IP Address:{address}"  # as openssl prints them
+    check = shlex.join(["sh", "-c", _CHECK, "sh", dest, user, str(RENEW_BEFORE_S), printed_names])
     if host.get_fact(Command, command=check):
         host.noop("the certificate is valid")
         return
     names = f"DNS:{node},IP:{address}"
-    yield StringCommand(_CREATE_SCRIPT.format(dest=place, user=user, name=node, names=names, days=days))
+    yield StringCommand(shlex.join(["sh", "-c", _CREATE, "sh", dest, user, str(days), node, names]))
 
 
 @operation()

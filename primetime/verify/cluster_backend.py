@@ -16,6 +16,7 @@ from testinfra.backend.base import BaseBackend, CommandResult
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.project_file import default_topology
 from primetime.core.waiting import scale_by_load
 from primetime.inventory import maintenance, member_record
@@ -30,7 +31,7 @@ from primetime.verify.port_matrix import Network
 SSH_FAILED = 255
 KILL_TIMEOUT_S = 3
 _PID_MARKER = "primetime-pid:"
-_KILL_TREE = 'end() { set -- "$1" $(cat /proc/"$1"/task/*/children); kill "$1"; shift; for p; do end "$p"; done; }; end'
+_KILL_TREE = program_beside(__file__, "kill_tree.sh")
 
 
 class Cluster:
@@ -138,9 +139,9 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
 
     def _kill(self, pid: int) -> None:
         if pid:
-            words = self.cluster.command(self.node_name, f"{_KILL_TREE} {pid}")
+            command = self.cluster.command(self.node_name, shlex.join(["sh", "-c", _KILL_TREE, "sh", str(pid)]))
             with suppress(subprocess.TimeoutExpired):
-                subprocess.run(words, input=b"", capture_output=True, timeout=scale_by_load(KILL_TIMEOUT_S))
+                subprocess.run(command, input=b"", capture_output=True, timeout=scale_by_load(KILL_TIMEOUT_S))
 
 
 def _pid_and_errors(file: IO[bytes]) -> tuple[int, bytes]:

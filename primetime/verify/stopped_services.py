@@ -16,6 +16,7 @@ from primetime.converge import ConvergeReport, Failure
 from primetime.converge.engine.report import name_in_deploy
 from primetime.core import notices
 from primetime.core.masking import masked
+from primetime.core.paths import program_beside
 from primetime.core.waiting import attempts, load_factor
 from primetime.drivers.aws.errors import PermissionMissing
 from primetime.inventory import maintenance
@@ -35,8 +36,7 @@ TIMEOUT_S = 30.0  # a service may crash until another one is ready
 MAX_TIMEOUT_S = 120.0  # the converge holds the lock meanwhile
 POLL_S = 0.5
 JOURNAL_LINES = 20
-_PROPERTIES = "ActiveState,SubState,UnitFileState,Type,TriggeredBy,ConditionResult,NRestarts,Result"
-_NOW = "python3 -IS -c 'import time; print(time.monotonic())'"
+_UNIT_STATES = program_beside(__file__, "unit_states.sh")
 
 Run = Callable[[str], str]  # a shell command on the host → its output
 
@@ -88,10 +88,9 @@ def _titles(spec: NodeSpec, report: ConvergeReport) -> dict[str, str]:
 
 def watch(run: Run, units: list[str]) -> dict[str, str]:
     """Wait until each unit is up or down. Returns the reason for each one that is down."""
-    show = f"systemctl show --property={_PROPERTIES},ExecMainStartTimestampMonotonic"
     down: dict[str, str] = {}
     for _ in attempts(min(TIMEOUT_S * load_factor(), MAX_TIMEOUT_S), POLL_S):
-        output = run(f'{_NOW}; for unit in {shlex.join(units)}; do echo --; {show} -- "$unit"; done')
+        output = run(shlex.join(["sh", "-c", _UNIT_STATES, "sh", *units]))
         now_s, *blocks = output.split("--\n")
         for unit, block in zip(list(units), blocks, strict=False):
             state = dict(line.split("=", 1) for line in block.splitlines() if "=" in line)
