@@ -34,6 +34,17 @@ ORDER = (
     *("workflows", "stage", "drills", "project", "cli"),
 )
 
+# The areas of CONTRIBUTING.md.
+AREAS = {
+    "provisioning": {
+        *("core", "rolespec", "artifacts", "drivers", "certificates", "topology"),
+        *("inventory", "logs", "jobs", "converge", "verify", "machines"),
+    },
+    "data": {"storage", "agents", "archive", "backup"},
+    "second screen": {"rehearsal", "ledger", "shows", "stage", "drills"},
+    "commands": {"workflows", "cli", "project"},
+}
+
 
 @cache
 def imports(path: Path) -> list[tuple[int, str]]:
@@ -75,6 +86,47 @@ def imports_of_packages() -> Iterator[tuple[str, str, str]]:
         for line, module in imports(path):
             if module.startswith("primetime."):
                 yield package, module.removeprefix("primetime."), f"{path.relative_to(REPO)}:{line} imports {module}"
+
+
+def test_contributing_gives_each_package_its_area() -> None:
+    text = (REPO / "CONTRIBUTING.md").read_text()
+    assert sorted(package for packages in AREAS.values() for package in packages) == sorted(ORDER)
+    for area, packages in AREAS.items():
+        [row] = re.findall(rf"(?m)^\| {area} \|.*", text)
+        assert set(re.findall(r"`(\w+)/`", row)) == packages
+        assert set(re.findall(rf"(?m)^\| `(\w+)/` \| {area} \|", text)) == packages
+
+
+def provisioning_that_imports(area: str) -> set[str]:
+    """The files of provisioning that import a package of another area."""
+    files = set()
+    for package, name, where in imports_of_packages():
+        if package in AREAS["provisioning"] and name.partition(".")[0] in AREAS[area]:
+            files.add(where.removeprefix("primetime/").partition(":")[0])
+    return files
+
+
+def test_provisioning_imports_nothing_of_the_second_screen() -> None:
+    assert provisioning_that_imports("second screen") == set()
+
+
+def test_only_these_modules_of_provisioning_import_the_data_area() -> None:
+    assert provisioning_that_imports("data") == {
+        "converge/removal/drains.py",
+        "inventory/backup_keys.py",
+        "inventory/backup_places.py",
+        "inventory/hbase_client.py",
+        "inventory/redis_client.py",
+        "jobs/arguments.py",
+        "logs/archive_job.py",
+        "machines/ec2/orphaned_spools.py",
+        "machines/ec2/policies/iam_policy.py",
+        "machines/local/orphaned_spools.py",
+        "machines/maintenance/health.py",
+        "topology/__init__.py",
+        "topology/audiences.py",
+        "topology/backups.py",
+    }
 
 
 def test_no_package_imports_the_programs_of_hosts() -> None:
