@@ -36,6 +36,7 @@ NEWER_OPTIONS = {
     "show": {"--during-show": 9},
     "test": {"--hosts": 4, "--resume": 4, "--aws": 4, "--clean": 4, "--controllers": 4, "--release": 5, "--lint": 6},
     "up": {"--hotfix": 7},
+    "validate": {"--owned": 10},
     "verify": {"--junit": 5},
 }
 FIRST_COMMANDS = ("demo", "init", "doctor", "check", "plan", "up", "converge", "verify", "status", "down")
