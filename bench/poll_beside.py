@@ -53,11 +53,13 @@ class Comparison:
 
     def run(self, earlier: str) -> None:
         """Print a table for each demo, with a column for each poll, and then the goals."""
-        before, now = Measured(), Measured()
+        before = Measured()
+        now = Measured()
+        has_hosts = self.provider == "nspawn"
         with tempfile.TemporaryDirectory() as folder, revision(earlier, Path(folder)) as old:
             scratch = Path(folder)
             sides = [("now", REPO, now), (earlier, old, before)]
-            for title, code, measured in sides if self.provider == "nspawn" else ():  # first: this fills the caches
+            for title, code, measured in sides if has_hosts else ():  # first: this fills the caches
                 side = Side("poll", code, scratch, groups=_with_large_store(code))
                 with _demo(side):
                     measured.large_heap_polls = self._polls(side, f"{title}, large heap")
@@ -66,7 +68,8 @@ class Comparison:
                 with _demo(side) as measured.demo_s:
                     measured.polls = self._polls(side, title)
                     measured.accept_s = self._fastest_burst(side)
-                    measured.converge_s = _unchanged_converge(side)
+                    if has_hosts:
+                        measured.converge_s = _unchanged_converge(side)
         print(table(list(goals(before, now)), ("measurement", earlier, "now", "ratio", "goal")))
 
     def _polls(self, side: Side, title: str) -> list[Timing]:
@@ -111,7 +114,8 @@ def goals(before: Measured, now: Measured) -> Iterator[tuple[str, ...]]:
         yield compared("RegionServer with a large heap: CPU s in its polls", _large_heap_cpu_s, "at most 0.85")
     yield compared("accepting as fast as possible, in batches of 10: s", lambda side: side.accept_s, NO_SLOWER)
     yield compared("demo: s", lambda side: side.demo_s, NO_SLOWER)
-    yield compared("unchanged converge: s", lambda side: side.converge_s, NO_SLOWER)
+    if now.converge_s:
+        yield compared("unchanged converge: s", lambda side: side.converge_s, NO_SLOWER)
 
 
 def _result_cpu_s(measured: Measured) -> float:
