@@ -17,7 +17,7 @@ enum { MAX_DIGITS = 18 };
 
 typedef struct {
     u64 filter_bits, salt_size;
-    u8 bytes[]; /* the salt, then the filter */
+    u8 bytes[]; /* the salt, then a Bloom filter */
 } List;
 
 typedef struct {
@@ -25,7 +25,7 @@ typedef struct {
     u64 size;
 } Name;
 
-/* The first word of SHA-256, of eight names at once. The constants are those of FIPS 180-4. */
+/* SHA-256 of eight names at once. The constants are those of FIPS 180-4. */
 
 typedef u32 Lanes __attribute__((ext_vector_type(LANES))); /* a word for each name */
 
@@ -89,9 +89,14 @@ INLINED void add_name(Waiting *waiting, u64 salt_size, Name name, u64 line) {
     waiting->count++;
 }
 
+INLINED int has_bit(const List *list, u32 word) {
+    const u8 *filter = list->bytes + list->salt_size;
+    u64 bit = word & (list->filter_bits - 1);
+    return filter[bit / 8] >> bit % 8 & 1;
+}
+
 /* Marks the lines whose hashes are in the filter. The lane of a name that has ended runs on, and is not read again. */
 INLINED void look_up(Waiting *waiting, const List *list, u8 *are_suspect) {
-    const u8 *filter = list->bytes + list->salt_size;
     Lanes state[8];
     for (int i = 0; i < 8; i++) state[i] = INITIAL[i];
     for (u64 block = 0, ended = 0; ended < waiting->count; block++) {
@@ -107,8 +112,7 @@ INLINED void look_up(Waiting *waiting, const List *list, u8 *are_suspect) {
         compress(state, words);
         for (u64 lane = 0; lane < waiting->count; lane++) {
             if (waiting->blocks[lane] != block + 1) continue;
-            u64 bit = state[0][lane] & (list->filter_bits - 1);
-            are_suspect[waiting->lines[lane]] = filter[bit / 8] >> bit % 8 & 1;
+            are_suspect[waiting->lines[lane]] = has_bit(list, state[0][lane]) && has_bit(list, state[1][lane]);
             ended++;
         }
     }

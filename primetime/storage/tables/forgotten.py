@@ -32,7 +32,7 @@ MAX_HINTED_VIEWERS = 200  # HBase tries one name after the other, so with more i
 TABLE_POLL_S, FILE_POLL_S = 20.0, 1.0  # HBase lanes poll the table, other lanes poll the file
 PROPAGATION_S = TABLE_POLL_S + FILE_POLL_S + 10  # time until every healthy lane has a new entry
 MIN_COMPILED_EVENTS = 6  # Python checks fewer events in the time of one call to the library
-FILTER_BITS_EACH = 256  # for each viewer, so that at most one in 256 other viewers passes the filter
+FILTER_BITS_EACH = 256  # for each viewer, so that fewer than one in 16,000 other viewers pass the filter
 _PADDING = bytes(64)  # two strides of viewers.c
 
 
@@ -121,12 +121,13 @@ class ForgottenViewers:
 
     @cached_property
     def _compiled_list(self) -> bytes:
-        """The `List` of viewers.c. Its filter has a power of two of bits, and the first word of a hash sets one."""
+        """The `List` of viewers.c. Its filter has a power of two of bits, and a hash's first two words set one each."""
         bits = FILTER_BITS_EACH << len(self.hashes).bit_length()
         hash_filter = bytearray(bits // 8)
         for digest in self.hashes:
-            bit = int.from_bytes(digest[:4]) % bits
-            hash_filter[bit // 8] |= 1 << bit % 8
+            for word in (digest[:4], digest[4:8]):
+                bit = int.from_bytes(word) % bits
+                hash_filter[bit // 8] |= 1 << bit % 8
         return struct.pack("=QQ", bits, len(self.salt)) + self.salt + hash_filter
 
 

@@ -129,7 +129,7 @@ def test_python_parses_hardly_any_event_of_other_viewers():
     events = [line_of(f"Zuschauerin Jörg {number}") for number in range(5000)]
     events += [b'{"user": %d, "data": {"text": "gr\\u00fc\\u00df\\n"}}' % number for number in range(5000)]
     suspects = listing(map(viewer, range(10**6, 10**6 + 1000))).suspects(events)
-    assert len(suspects) < 80 if loops.library() else len(suspects) == len(events)
+    assert len(suspects) < 5 if loops.library() else len(suspects) == len(events)
 
 
 def test_a_batch_stores_the_other_events_and_keeps_the_index_of_a_dead_letter():
