@@ -267,8 +267,9 @@ def cloud_of(topology: Topology) -> Cloud:
 def names() -> list[str]:
     """Names of the user's and primetime's topologies, without `NAME.exceptions.yml` files."""
     folders = [place / "inventories" for place in _places()]
-    found = {path.stem for folder in folders if os.access(folder, os.R_OK) for path in folder.glob("[!.]*.yml")}
-    return sorted(name for name in found if not name.endswith(".exceptions"))
+    readable = [folder for folder in folders if os.access(folder, os.R_OK)]
+    stems = {path.stem for folder in readable for path in folder.glob("[!.]*.yml")}
+    return sorted(name for name in stems if not name.endswith(".exceptions"))
 
 
 def absolute(name_or_path: str) -> str:
@@ -298,10 +299,10 @@ def path_of(name_or_path: str) -> Path:
 
 def name_in(name_or_path: str) -> str:
     """The name in a topology file, without validating the rest. UsageError if there is none."""
-    found = re.search(r"^name: *['\"]?([a-z][a-z0-9-]*)", yaml_source.read(path_of(name_or_path)), re.MULTILINE)
-    if not found:
+    name_line = re.search(r"^name: *['\"]?([a-z][a-z0-9-]*)", yaml_source.read(path_of(name_or_path)), re.MULTILINE)
+    if not name_line:
         raise UsageError(f"{name_or_path} has no name", hint="add a line such as name: demo")
-    return found[1]
+    return name_line[1]
 
 
 def load(name_or_path: str, fresh: bool = False, *, with_groups: Sequence[str] = ()) -> Topology:
@@ -430,9 +431,9 @@ def parse(text: str, where: str, fresh: bool = False, with_groups: Sequence[str]
 
 def _position(problem: str, where: str) -> list[int]:
     """(whether it is in an inherited file, line, column) from the beginning of a problem."""
-    found = re.search(r":(\d+):(\d+)", problem.removeprefix(where))
-    assert found
-    return [found.start() > 0, int(found[1]), int(found[2])]
+    position = re.search(r":(\d+):(\d+)", problem.removeprefix(where))
+    assert position
+    return [position.start() > 0, int(position[1]), int(position[2])]
 
 
 def _nodes(groups: list[DeclaredGroup]) -> Iterator[NodeSpec]:

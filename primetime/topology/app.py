@@ -68,21 +68,25 @@ class App:
 
     def declared_secrets(self) -> list[Secret]:
         """The app's own secrets, in the format of roles."""
-        return [
-            Secret(
-                name,
-                f"environment variable ${name} of {self.name}",
-                "a converge restarts the app, slot by slot",
-                random_bytes=32 if origin == MADE else 0,
+        secrets = []
+        for name, origin in self.secrets.items():
+            if origin not in (MADE, GIVEN):
+                continue
+            purpose = f"environment variable ${name} of {self.name}"
+            random_bytes = 32 if origin == MADE else 0
+            secrets.append(
+                Secret(name, purpose, "a converge restarts the app, slot by slot", random_bytes=random_bytes)
             )
-            for name, origin in self.secrets.items()
-            if origin in (MADE, GIVEN)
-        ]
+        return secrets
+
+
+def _runs_app(group: DeclaredGroup) -> bool:
+    return any(role.startswith(f"{ROLE}/") for role in group.roles)
 
 
 def fits(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
     """Problems between an app and the groups that should run it."""
-    running = [group for group in groups if any(role.startswith(f"{ROLE}/") for role in group.roles)]
+    running = [group for group in groups if _runs_app(group)]
     if running and "app" not in source.data:
         at = source.at("groups", running[0].name, "roles")
         like = "app: {name: vote, source: ../vote}"

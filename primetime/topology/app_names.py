@@ -42,10 +42,12 @@ def uncovered_names(names: Sequence[str], certified: Collection[str]) -> list[st
 
 def fits(source: Source, groups: Sequence[DeclaredGroup], settings: Mapping[str, Any]) -> Iterator[Problem]:
     """Problems between the names and the groups, the certificate and the collectors' name."""
-    data, names = source.data, declared_names(source.data)
+    data = source.data
+    names = declared_names(data)
     if not names:
         return
-    at, web = source.at("app", "names"), [group for group in groups if WEB in group.roles]
+    at = source.at("app", "names")
+    web = [group for group in groups if WEB in group.roles]
     if not web:
         yield Problem(f"{at}: no group serves the names of the app", f"add {WEB} to a group's roles")
     if tls_end(data, groups) == "proxy" and not settings.get("collector_certificate"):

@@ -24,10 +24,10 @@ def of_topology(topology: Topology) -> dict[str, str]:
 
 def warnings(topology: Topology) -> list[str]:
     """A warning if new instances would get endpoints that only this shell has."""
-    if _entries(topology) != [SHELL] or not (found := of_topology(topology)):
+    if _entries(topology) != [SHELL] or not (endpoints := of_topology(topology)):
         return []
     return [
-        f"instances get {', '.join(found)} from your shell, so an `up` from another shell changes that: "
+        f"instances get {', '.join(endpoints)} from your shell, so an `up` from another shell changes that: "
         "declare the setting base_aws_endpoints (as [] for AWS's own)"
     ]
 

@@ -72,8 +72,8 @@ GB = 1e9
 
 def capacity(crowd: Load, figures: Mapping[str, Figure]) -> Capacity:
     """What this crowd needs when one zone is lost and the store is down for a while."""
-    found = Capacity()
-    rate = found.step(
+    calculation = Capacity()
+    rate = calculation.step(
         "updates_per_s",
         crowd.updates / crowd.seconds,
         (
@@ -81,9 +81,9 @@ def capacity(crowd: Load, figures: Mapping[str, Figure]) -> Capacity:
             "updates/s"
         ),
     )
-    remaining = _accepting(found, crowd, figures, rate)
-    _storing(found, crowd, figures, rate, remaining)
-    return found
+    remaining = _accepting(calculation, crowd, figures, rate)
+    _storing(calculation, crowd, figures, rate, remaining)
+    return calculation
 
 
 def surviving(need: int, zones: int) -> int:

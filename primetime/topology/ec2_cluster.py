@@ -232,10 +232,12 @@ def _numbers(place: Place, declared: DeclaredGroup) -> Iterator[Problem]:
 def _addresses(place: Place, declared: DeclaredGroup) -> Iterator[Problem]:
     """Fixed addresses. `plan` compares them with the subnets."""
     yield from validate_values.check_addresses(place, declared)
-    lists = [group.get("addresses") for group in place.source.data["groups"].values() if isinstance(group, dict)]
-    every = [address for addresses in lists if isinstance(addresses, list) for address in addresses]
+    all_addresses = []
+    for group in place.source.data["groups"].values():
+        if isinstance(group, dict) and isinstance(group.get("addresses"), list):
+            all_addresses += group["addresses"]
     for address in dict.fromkeys(map(str, declared.addresses)):
-        if every.count(address) > 1:
+        if all_addresses.count(address) > 1:
             hint = "give each host a different address"
             yield place.child("addresses").problem(f"address {address} is listed twice", hint)
 

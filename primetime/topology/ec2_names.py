@@ -12,7 +12,11 @@ if TYPE_CHECKING:
 
 SIGNING, SSH = "up/signing", "up/ssh"  # parameters that no machine may read: the operators' keys
 TAG_KEYS = "up/tags"  # a parameter: the keys of `tags` that `up` has set
-BUNDLES, FILES, HOSTS, RECORDS = "bundles", "files", "hosts", "records"  # folders in the bucket
+# Folders in the bucket
+BUNDLES = "bundles"
+FILES = "files"
+HOSTS = "hosts"
+RECORDS = "records"
 HISTORY = "history"  # a folder with an object for each entry
 APPS = "apps"  # releases of the topology's app, and the current one
 APP_RECORD = f"{APPS}/current.json"

@@ -31,20 +31,21 @@ class Calendar:
 
 def calendar(cloud: Cloud, group: CloudGroup, since: datetime, until: datetime) -> Calendar:
     """The broadcasts between two instants, and the group's size over time, if it follows shows."""
-    every, needs = broadcasts(cloud.shows, since, until), _needs(cloud, group)
-    if not (needs and every):
-        return Calendar(tuple(every), ())
+    in_period = broadcasts(cloud.shows, since, until)
+    needs = _needs(cloud, group)
+    if not (needs and in_period):
+        return Calendar(tuple(in_period), ())
     assert group.least is not None and group.most is not None
     workers = min(group.most, group.scale_by.shows) if group.scale_by else 0  # the same for any number of shows
-    first, last = min(each.since for each in every), max(each.until for each in every)
+    first = min(broadcast.since for broadcast in in_period)
+    last = max(broadcast.until for broadcast in in_period)
     # Earlier broadcasts may have left their members to these, and later ones may take them over.
     around = broadcasts(cloud.shows, datetime.min.replace(tzinfo=UTC), last + LONGEST_LEAD)
-    sizes = [
-        change if change.broadcasts else replace(change, collectors=group.least)
-        for change in changes(around, needs, max(group.least, workers), group.most)
-        if first <= change.at <= last
-    ]
-    return Calendar(tuple(every), tuple(sizes))
+    sizes = []
+    for change in changes(around, needs, max(group.least, workers), group.most):
+        if first <= change.at <= last:
+            sizes.append(change if change.broadcasts else replace(change, collectors=group.least))
+    return Calendar(tuple(in_period), tuple(sizes))
 
 
 def size_at(cloud: Cloud, group: CloudGroup, at: datetime) -> int:
@@ -89,17 +90,19 @@ def actions(cloud: Cloud, group: CloudGroup, now: datetime, days: int = PUT_DAYS
     A lead sets only the minimum, so it removes no member that was added by hand. The end of the last show on air also
     sets the desired size, because a lower minimum shrinks nothing. A queue's idle workers leave by themselves.
     """
-    found: list[ScheduledAction] = []
-    until, before, spare = now + timedelta(days=days), Change(now, -1, 0, ()), SPARE_ACTIONS
+    scheduled: list[ScheduledAction] = []
+    until = now + timedelta(days=days)
+    before = Change(now, -1, 0, ())
+    spare = SPARE_ACTIONS
     for change in calendar(cloud, group, now, until + timedelta(days=2)).changes:
-        is_full = len(found) >= MOST_ACTIONS or change.at >= until
+        is_full = len(scheduled) >= MOST_ACTIONS or change.at >= until
         if is_full and not (before.broadcasts and spare):  # otherwise the group would stay large after the last one
             break
         if change.at > now and (action := _action(group, before, change)):
-            found.append(action)
+            scheduled.append(action)
             spare -= is_full
         before = change
-    return found
+    return scheduled
 
 
 def _action(group: CloudGroup, before: Change, change: Change) -> ScheduledAction | None:
@@ -114,7 +117,10 @@ def _action(group: CloudGroup, before: Change, change: Change) -> ScheduledActio
 def due_until(shows: Sequence[Show], now: datetime) -> datetime:
     """The time before which all actions must exist. In a dense calendar, that is half as far as `up` can reach."""
     until = now + timedelta(days=DUE_DAYS)
-    times = sorted({at for each in broadcasts(shows, now, until) for at in (each.since, each.until) if at > now})
+    edges = set()
+    for broadcast in broadcasts(shows, now, until):
+        edges |= {broadcast.since, broadcast.until}
+    times = sorted(at for at in edges if at > now)
     return min([until, *times[MOST_ACTIONS // 2 :]])
 
 
@@ -122,7 +128,8 @@ def scheduled_size(
     group: AutoScaleGroup, existing: Iterable[ScheduledAction], now: datetime, at: datetime, has_queue: bool = False
 ) -> int:
     """The size that a group will have at an instant, by its present size and the actions that exist at AWS."""
-    size, coming = group.desired, {each.start: each for each in existing if each.start and now < each.start <= at}
+    size = group.desired
+    coming = {action.start: action for action in existing if action.start and now < action.start <= at}
     for _, action in sorted(coming.items()):
         if action.desired is not None:
             size = action.desired

@@ -47,56 +47,60 @@ class Flow:
 
 def stream_of(end: Any) -> str:
     """The stream in an end of a flow, such as `kinesis:quiz-events`; empty if it is not a stream."""
-    found = _STREAM.fullmatch(end) if isinstance(end, str) else None
-    return found[1] if found else ""
+    match = _STREAM.fullmatch(end) if isinstance(end, str) else None
+    return match[1] if match else ""
 
 
 def read(data: dict[str, Any]) -> tuple[Flow, ...]:
     """The flows in a validated file."""
     default = {"region": data.get("region", "")}  # of a topology on EC2
-    return tuple(Flow(name, **default | values.read(KEYS, flow)) for name, flow in _every(data))
+    return tuple(Flow(name, **default | values.read(KEYS, flow)) for name, flow in _list_flows(data))
 
 
 def ends(data: Any) -> set[str]:
     """Sinks that need a daemon: `kinesis` if a flow ends there. The file need not be valid."""
-    return {KINESIS for _, flow in _every(data) if stream_of(flow.get("sink"))}
+    return {KINESIS for _, flow in _list_flows(data) if stream_of(flow.get("sink"))}
 
 
 def streams(data: Any, end: str) -> dict[str, tuple[str, str]]:
     """Flow → (region, stream) at its `source` or `sink`. The file need not be valid."""
-    return {
-        name: (str(flow.get("region", data.get("region"))), stream)
-        for name, flow in _every(data)
-        if (stream := stream_of(flow.get(end)))
-    }
+    by_flow = {}
+    for name, flow in _list_flows(data):
+        stream = stream_of(flow.get(end))
+        if stream:
+            region = flow.get("region", data.get("region"))
+            by_flow[name] = (str(region), stream)
+    return by_flow
 
 
-def _every(data: Any) -> list[tuple[str, dict[str, Any]]]:
+def _list_flows(data: Any) -> list[tuple[str, dict[str, Any]]]:
     flows = data.get("flows") if isinstance(data, dict) else None
-    return [(name, flow) for name, flow in flows.items() if isinstance(flow, dict)] if isinstance(flows, dict) else []
+    if not isinstance(flows, dict):
+        return []
+    return [(name, flow) for name, flow in flows.items() if isinstance(flow, dict)]
 
 
 def settings(data: dict[str, Any]) -> dict[str, Any]:
     """Settings that follow from the flows of a validated file: outside of EC2, hosts need AWS keys."""
     if data["provider"] == "ec2":
         return {}
-    begins = any(stream_of(flow["source"]) for _, flow in _every(data))
+    begins = any(stream_of(flow["source"]) for _, flow in _list_flows(data))
     asked = {"shipper_kinesis_keys": bool(ends(data)), "stream_keys": begins}
     return {key: "given" for key, needed in asked.items() if needed}
 
 
 def fits(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
     """Problems between flows, and between flows and groups."""
-    sinks = {stream_of(flow.get("sink")): name for name, flow in _every(source.data)}
-    reads = [(name, stream) for name, flow in _every(source.data) if (stream := stream_of(flow.get("source")))]
-    for name, stream in reads:
+    sinks = {stream_of(flow.get("sink")): name for name, flow in _list_flows(source.data)}
+    for name, flow in _list_flows(source.data):
+        stream = stream_of(flow.get("source"))
+        if not stream:
+            continue
         at = source.at("flows", name, "source")
         if stream in sinks:
-            yield (
-                Problem(
-                    f"{at}: flow {name} reads the stream that flow {sinks[stream]} writes, which is an endless loop",
-                    "use different streams",
-                )
+            yield Problem(
+                f"{at}: flow {name} reads the stream that flow {sinks[stream]} writes, which is an endless loop",
+                "use different streams",
             )
         if not any({READER, COLLECTOR} <= set(group.roles) for group in groups):
             where = f"add {READER} to the roles of a group with a collector and count: 1"

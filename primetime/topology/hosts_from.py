@@ -46,8 +46,11 @@ Host = tuple[str, str]  # address, reached_at
 
 def validate(source: Source, group: str) -> Iterator[Problem]:
     """The problems of a group's hosts_from."""
-    path, spec = ("groups", group, "hosts_from"), source.data["groups"][group]["hosts_from"]
-    tools = [key for key in SELECTORS if key in spec] if isinstance(spec, dict) else []
+    path = ("groups", group, "hosts_from")
+    spec = source.data["groups"][group]["hosts_from"]
+    tools = []
+    if isinstance(spec, dict):
+        tools = [key for key in SELECTORS if key in spec]
     if len(tools) != 1:
         yield Problem(f"{source.at(*path)}: hosts_from of group {group} needs exactly one source", HINT)
         return
@@ -55,8 +58,8 @@ def validate(source: Source, group: str) -> Iterator[Problem]:
     yield from unknown_keys(source, (*keys, *(["options"] if "libcloud" in spec else [])), "hosts_from", *path)
     for key in keys:
         if not isinstance(spec.get(key), str) or not spec[key] or not spec[key].isprintable():
-            found = kind(spec[key]) if key in spec else "missing"
-            yield Problem(f"{source.at(*path, key)}: {key} of hosts_from is {found}", HINT)
+            actual = kind(spec[key]) if key in spec else "missing"
+            yield Problem(f"{source.at(*path, key)}: {key} of hosts_from is {actual}", HINT)
     options = spec.get("options", {})
     if not isinstance(options, dict) or not all(isinstance(each, str | int) for each in options.values()):
         at = source.at(*path, "options")
@@ -76,9 +79,13 @@ def servers(topology: Path, group: str, spec: dict[str, Any], network: IPv4Netwo
             wrong = reached_at if is_address(address) else address
             raise UsageError(f"the source gives {wrong!r}", hint="give each host an IPv4 address")
     names = {server.address: server.name for server in known}
-    unused = (name for number in count(1) if (name := f"{group}-{number}") not in names.values())
-    found = [Server(names.get(address) or next(unused), address, "" if at == address else at) for address, at in hosts]
-    return sorted(found, key=lambda server: int(server.name.rpartition("-")[2]))
+    all_names = (f"{group}-{number}" for number in count(1))
+    unused_names = (name for name in all_names if name not in names.values())
+    named = []
+    for address, reached_at in hosts:
+        name = names.get(address) or next(unused_names)
+        named.append(Server(name, address, "" if reached_at == address else reached_at))
+    return sorted(named, key=lambda server: int(server.name.rpartition("-")[2]))
 
 
 def build_entry(spec: dict[str, Any], found: Sequence[Server]) -> dict[str, Any]:
@@ -112,11 +119,11 @@ def stored(topology: Path, group: str) -> tuple[Any, list[Server]]:
     path = file_of(topology)
     try:
         content = json.loads(inputs.read_bytes(path, "the list of servers that `up` wrote"))
-        found = content["groups"].get(group, {"from": None, "hosts": []})
-        known = [Server(**each) for each in found["hosts"]]
+        entry = content["groups"].get(group, {"from": None, "hosts": []})
+        known = [Server(**each) for each in entry["hosts"]]
         lines = [f"{each.name} {IPv4Address(each.address)} {each.reached_at}" for each in known]
         if content["format"] == FORMAT and all(re.fullmatch(rf"{group}-\d+ [\d.]+ ({REACHED_AT})?", x) for x in lines):
-            return found["from"], known
+            return entry["from"], known
     except FileNotFoundError:
         return None, []
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
@@ -151,8 +158,8 @@ def _from_ansible(path: Path, group: str, network: IPv4Network) -> list[Host]:
         raise UsageError(f"{path} has no hosts in a group {group}", hint=hint)
 
     def members(name: str) -> list[str]:
-        found = listed.get(name, {})
-        return [*found.get("hosts", ()), *(host for child in found.get("children", ()) for host in members(child))]
+        entry = listed.get(name, {})
+        return [*entry.get("hosts", ()), *(host for child in entry.get("children", ()) for host in members(child))]
 
     hosts = []
     for name in dict.fromkeys(members(group)):

@@ -45,7 +45,8 @@ def source(text: str, where: str, children: tuple[Path, ...] = ()) -> Source:
     root.value = [pair for pair in root.value if pair[0].value not in dropped]
     merged = Source(where, yaml_text.construct(root), root, (base, *base.bases))
     namesakes = [other for other in base.bases if other.data.get("name") == merged.data.get("name")]
-    if problems := [problem for other in (base, *namesakes) for problem in _shared(own, merged, other)]:
+    problems = [problem for other in (base, *namesakes) for problem in _shared(own, merged, other)]
+    if problems:
         raise UsageError(joined(problems))
     if not children:
         _warn_of_inherited_names(own, merged)

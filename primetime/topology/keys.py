@@ -57,7 +57,8 @@ def _hint_to_nest(name: str) -> str:
 
 
 def _hint_for_key(name: str) -> str:
-    families = {family for key in KEYS if key.name == name for family in key.families}
+    namesakes = [key for key in KEYS if key.name == name]
+    families = {family for key in namesakes for family in key.families}
     if families and LOCAL not in families:
         return f"it needs the provider {' or '.join(sorted(families))}"
     if name == "packages":
@@ -131,9 +132,11 @@ def keys_of(family: str) -> dict[str, Value]:
 def _needs_shows(data: dict[Any, Any]) -> bool:
     """Whether a file, which is not validated yet, has a role or a key that is about shows."""
     groups = data["groups"].values() if isinstance(data.get("groups"), dict) else ()
-    lists = [group.get("roles") for group in groups if isinstance(group, dict)]
-    roles = [role for each in lists if isinstance(each, list) for role in each]
-    return any(name in roles for name in ("collector", "shipper")) or any(key in data for key in ("seeded", "flows"))
+    roles = []
+    for group in groups:
+        if isinstance(group, dict) and isinstance(group.get("roles"), list):
+            roles += group["roles"]
+    return "collector" in roles or "shipper" in roles or "seeded" in data or "flows" in data
 
 
 def check(source: Source, groups: list[DeclaredGroup], fresh: bool) -> Iterator[Problem]:
@@ -166,8 +169,12 @@ def _check_group(place: Place, family: str, groups: list[DeclaredGroup], fresh: 
 
 def read(source: Source) -> dict[str, Any]:
     """The fields of Topology that single keys of a valid file set."""
-    return {
-        key.name: key.read(source) if callable(key.read) else key.value.convert(source.data[key.name])
-        for key in KEYS
-        if key.read and key.name in source.data
-    }
+    fields = {}
+    for key in KEYS:
+        if key.name not in source.data:
+            continue
+        if callable(key.read):
+            fields[key.name] = key.read(source)
+        elif key.read:
+            fields[key.name] = key.value.convert(source.data[key.name])
+    return fields

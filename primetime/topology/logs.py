@@ -50,7 +50,8 @@ def defaults(data: dict[str, Any], settings: Mapping[str, Any]) -> dict[str, Any
 
 def fits(source: Source, groups: list[DeclaredGroup], settings: Mapping[str, Any]) -> Iterator[Problem]:
     """Problems between the settings and the groups. Files of group_data/ also serve topologies without a log store."""
-    declared, to = {role for group in groups for role in group.roles}, str(_with_files(settings).get(TO, ""))
+    declared = {role for group in groups for role in group.roles}
+    to = str(_with_files(settings).get(TO, ""))
     if STORE not in declared:
         for key in (FILES, TO):
             if settings.get(key) and source.data.get("partial") is not True:
@@ -65,6 +66,7 @@ def fits(source: Source, groups: list[DeclaredGroup], settings: Mapping[str, Any
         yield Problem(f"{source.at('settings', TO)}: {TO}: `down` deletes this bucket", "create another one")
     elif to.startswith(("s3:", "hdfs:")) and not to.startswith("hdfs:///"):
         for base in source.bases:
-            if "name" in base.data and isinstance(theirs := base.data.get("settings"), dict) and theirs.get(TO) == to:
+            base_settings = base.data.get("settings")
+            if "name" in base.data and isinstance(base_settings, dict) and base_settings.get(TO) == to:
                 problem = f"{source.at('extends')}: {TO} is as in {base.where}, so both would write the same files"
                 yield Problem(problem, f"write another place under settings, or {TO}: null for none")

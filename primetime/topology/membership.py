@@ -162,9 +162,11 @@ def _toggled(topology: Topology, groups: tuple[str, ...], group: str) -> tuple[s
 
 def _declared(nodes: Sequence[NodeSpec], known: Membership) -> dict[str, list[str]]:
     known = replace(known, hosts=_ordered(nodes, known.hosts))
-    return {
-        group: known.oldest_first(group, [node for node in nodes if group in node.groups]) for group in (*GROUPS, REDIS)
-    }
+    members = {}
+    for group in (*GROUPS, REDIS):
+        nodes_of_group = [node for node in nodes if group in node.groups]
+        members[group] = known.oldest_first(group, nodes_of_group)
+    return members
 
 
 def _is_refused(present: Membership, wanted: Mapping[str, list[str]]) -> bool:
@@ -198,7 +200,8 @@ def _advanced(last: Membership, nodes: Sequence[NodeSpec], new: ByGroup, old: By
 
 def _ordered(nodes: Sequence[NodeSpec], known: Sequence[str]) -> list[str]:
     """The known order. A new host follows the one before it in its group, and a new group comes last."""
-    order = [name for name in known if any(node.name == name for node in nodes)]
+    declared = {node.name for node in nodes}
+    order = [name for name in known if name in declared]
     for previous, node in zip((None, *nodes), nodes, strict=False):
         if node.name not in order:
             after = order.index(previous.name) + 1 if previous and previous.groups == node.groups else len(order)

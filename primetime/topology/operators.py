@@ -56,9 +56,9 @@ def _key(line: Any) -> str:
     from cryptography.exceptions import UnsupportedAlgorithm  # imported late: slow
     from cryptography.hazmat.primitives.serialization import load_ssh_public_key
 
-    if not isinstance(line, str) or not (found := _LINE.fullmatch(line.strip())):
+    if not isinstance(line, str) or not (match := _LINE.fullmatch(line.strip())):
         return ""
-    key = f"{found[1]} {found[2]}"
+    key = f"{match[1]} {match[2]}"
     try:
         load_ssh_public_key(key.encode())
     except (ValueError, UnsupportedAlgorithm):

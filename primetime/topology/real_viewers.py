@@ -40,14 +40,16 @@ def of_shows(topology: Topology) -> dict[str, Comparison]:
     if group is None:
         return {}
     assert group.least is not None and group.most is not None
-    zones, sizing, found = len(cloud_of(topology).zones), topology.sizing, {}
+    zones = len(cloud_of(topology).zones)
+    sizing = topology.sizing
+    comparisons = {}
     for show in topology.timed:
         if show.skip and not show.repeat_days:  # cancelled
             continue
         planned = max(group.least, min(group.most, collectors(show, zones, group.cores, sizing.calendar_figures())))
         crowd = replace(load_of(show, zones, group.cores), phones=show.phones)
-        found[show.name] = compare(crowd, planned, sizing)
-    return found
+        comparisons[show.name] = compare(crowd, planned, sizing)
+    return comparisons
 
 
 def sentence(show: str, found: Comparison, shared: int = 0) -> str:

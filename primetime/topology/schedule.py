@@ -40,8 +40,10 @@ class Change:
 
 def broadcasts(shows: Iterable[Show], since: datetime, until: datetime) -> list[Broadcast]:
     """Broadcasts that overlap with the given period, including their overrun, in order."""
-    found = [each for show in shows for each in _series(show, until) if each.until > since]
-    return sorted(found, key=lambda each: (each.begins, each.name))
+    overlapping = []
+    for show in shows:
+        overlapping += [broadcast for broadcast in _series(show, until) if broadcast.until > since]
+    return sorted(overlapping, key=lambda broadcast: (broadcast.begins, broadcast.name))
 
 
 def _series(show: Show, until: datetime) -> Iterator[Broadcast]:
@@ -74,22 +76,22 @@ def changes(every: Sequence[Broadcast], needs: Mapping[str, int], least: int, mo
     Overlapping broadcasts, including lead time and overrun, need the sum. The group's limits apply. The balancer
     spreads each show's phones over all collectors, so their number falls only when no show is on air.
     """
-    found: list[Change] = []
+    steps: list[Change] = []
     begin = sorted(every, key=lambda each: each.since)
-    on: list[Broadcast] = []
+    on_air: list[Broadcast] = []
     place = {id(each): number for number, each in enumerate(every)}
     next_one = 0
     for at in sorted({each.since for each in every} | {each.until for each in every}):
-        on = [each for each in on if at < each.until]
+        on_air = [each for each in on_air if at < each.until]
         while next_one < len(begin) and begin[next_one].since <= at:
-            on.append(begin[next_one])
+            on_air.append(begin[next_one])
             next_one += 1
-        needed = sum(needs[each.show.name] for each in on)
-        names = tuple(each.name for each in sorted(on, key=lambda each: place[id(each)]))
+        needed = sum(needs[each.show.name] for each in on_air)
+        names = tuple(each.name for each in sorted(on_air, key=lambda each: place[id(each)]))
         size = max(least, min(most, needed))
-        kept = max(0, found[-1].collectors - size) if on and found else 0
-        found.append(Change(at, size + kept, needed, names, kept))
-    return found
+        kept = max(0, steps[-1].collectors - size) if on_air and steps else 0
+        steps.append(Change(at, size + kept, needed, names, kept))
+    return steps
 
 
 def on_air(every: Iterable[Broadcast], now: datetime) -> list[Broadcast]:

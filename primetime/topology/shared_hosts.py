@@ -13,9 +13,12 @@ def app_warnings(topology: Topology) -> list[str]:
     hosts = {node.name: set(node.groups) for node in topology.nodes}
     for group in topology.scaling_groups:
         hosts[group.name] = set(inventory_groups(list(group.roles)))
-    return [
-        f"warning: {name} runs the app beside {', '.join(roles)}, so a flaw in the app puts all events at risk: "
-        f"give the app its own hosts, see {page('run/security.md')}"
-        for name, groups in hosts.items()
-        if app.ROLE in groups and (roles := [role for role in _SENSITIVE if role in groups])
-    ]
+    warnings = []
+    for name, groups in hosts.items():
+        roles = [role for role in _SENSITIVE if role in groups]
+        if app.ROLE in groups and roles:
+            warnings.append(
+                f"warning: {name} runs the app beside {', '.join(roles)}, so a flaw in the app puts all events at "
+                f"risk: give the app its own hosts, see {page('run/security.md')}"
+            )
+    return warnings

@@ -114,10 +114,10 @@ def _read(show: dict[str, Any]) -> Show:
 
 def _start(value: Any) -> datetime:
     """A local time, given as text or as a date that YAML has parsed. ValueError for anything else."""
-    found = _START.fullmatch(str(value))
-    if not found:
+    match = _START.fullmatch(str(value))
+    if not match:
         raise ValueError(value)
-    return datetime.fromisoformat(f"{found[1]}-{found[2]}-{found[3]}T{found[4]}")
+    return datetime.fromisoformat(f"{match[1]}-{match[2]}-{match[3]}T{match[4]}")
 
 
 def _dates(value: Any) -> tuple[str, ...]:
@@ -215,8 +215,8 @@ def _check_seeded(seeded: Place) -> Iterator[Problem]:
 
 def declared_names(source: Source) -> list[str]:
     """Names of a file's shows; empty if a show has no valid name."""
-    found = source.data.get("shows")
-    return names(found) if isinstance(found, list) and all(map(_has_name, found)) else []
+    declared = source.data.get("shows")
+    return names(declared) if isinstance(declared, list) and all(map(_has_name, declared)) else []
 
 
 def _has_name(show: Any) -> bool:

@@ -70,8 +70,8 @@ def with_implied_roles(
 
 def _text_settings(group: DeclaredGroup, of_files: file_settings.FileSettings, settings: Mapping[str, Any]) -> set[str]:
     """Text settings of a host in the form of `watched_for`."""
-    mine = {**of_files.hosts[of_files.kind_of(inventory_groups(group.roles), group.name)], **settings}
-    return {f"{key}: {value}" for key, value in mine.items() if isinstance(value, str)}
+    of_host = {**of_files.hosts[of_files.kind_of(inventory_groups(group.roles), group.name)], **settings}
+    return {f"{key}: {value}" for key, value in of_host.items() if isinstance(value, str)}
 
 
 def _watching(roles: list[str], every: set[str]) -> Iterator[str]:
@@ -87,15 +87,13 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
     if not isinstance(source.data, dict):
         return
     settings = source.data.get("settings")
-    sound = {
-        key: value
-        for key, value in (settings.items() if isinstance(settings, dict) else ())
-        if not problems({key: value}, "")
-    }
-    sound = {**app.settings(groups, source.data), **group_data().get(str(source.data.get("name")), {}), **sound}
-    roles = with_implied_roles(groups, flows.ends(source.data), sound)
-    of_files = file_settings.resolve(host_kinds(roles), sound)
-    resolved = {**of_files.cluster, **sound}
+    if not isinstance(settings, dict):
+        settings = {}
+    valid = {key: value for key, value in settings.items() if not problems({key: value}, "")}
+    valid = {**app.settings(groups, source.data), **group_data().get(str(source.data.get("name")), {}), **valid}
+    roles = with_implied_roles(groups, flows.ends(source.data), valid)
+    of_files = file_settings.resolve(host_kinds(roles), valid)
+    resolved = {**of_files.cluster, **valid}
     yield from _numbers_of_hosts(source, groups)
     if source.data.get("partial") is not True and not _unknown_roles(source, groups):
         yield from _needs(source, groups)
@@ -104,10 +102,10 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from app_names.fits(source, groups, resolved)
         yield from flows.fits(source, groups)
         yield from backups.fits(source, groups)
-        yield from logs.fits(source, groups, with_group_files(groups, logs.STORE, sound))
+        yield from logs.fits(source, groups, with_group_files(groups, logs.STORE, valid))
         yield from notify.fits(source, groups)
     for group in groups:
-        of_hosts = of_files.for_host(inventory_groups(roles[group.name]), sound, group.name)
+        of_hosts = of_files.for_host(inventory_groups(roles[group.name]), valid, group.name)
         yield from _ports(source, group, roles[group.name], of_hosts)
         yield from _sizes(source, group, roles[group.name])
     yield from _renewal(source, groups, resolved)
@@ -119,7 +117,7 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         if resolved.get("base_proxy"):
             at = source.at("settings", "base_proxy")
             yield Problem(f"{at}: base_proxy does not work on EC2", "set it only for topologies of your own servers")
-        if sound.get("collector_certificate") == "own":
+        if valid.get("collector_certificate") == "own":
             yield (
                 Problem(
                     f"{source.at('settings', 'collector_certificate')}: collector_certificate: own is only for local "
@@ -237,15 +235,15 @@ def _ports(source: Source, group: DeclaredGroup, roles: list[str], settings: Map
     names = [name for name in inventory_groups(roles) if name in settings_classes()]
     taken: dict[tuple[str, int, bool], tuple[str, Endpoint]] = {}
     for name in names:
-        mine = from_data(settings_classes()[name], settings)
-        for endpoint in mine.exposes():
+        role_settings = from_data(settings_classes()[name], settings)
+        for endpoint in role_settings.exposes():
             place = (endpoint.transport, endpoint.port, endpoint.loopback)
             if place not in taken:
                 taken[place] = (name, endpoint)
                 continue
             other, first = taken[place]
             both = f"{label(other)} ({first.name}) and {label(name)} ({endpoint.name})"
-            keys = " or ".join(_port_settings(mine, name, endpoint.port))
+            keys = " or ".join(_port_settings(role_settings, name, endpoint.port))
             remedy = f"set {keys} under settings" if keys else "open the port to more addresses with base_allow"
             yield (
                 Problem(
@@ -256,10 +254,14 @@ def _ports(source: Source, group: DeclaredGroup, roles: list[str], settings: Map
             )
 
 
-def _port_settings(mine: RoleSettings, group: str, port: int) -> list[str]:
+def _port_settings(role_settings: RoleSettings, group: str, port: int) -> list[str]:
     """Settings that can determine an endpoint's port."""
-    found = [field.name for field in fields(mine) if field.name.endswith("port") and getattr(mine, field.name) == port]
-    return [f"{group}_{name}" for name in found]
+    names = [
+        field.name
+        for field in fields(role_settings)
+        if field.name.endswith("port") and getattr(role_settings, field.name) == port
+    ]
+    return [f"{group}_{name}" for name in names]
 
 
 def _port_at(source: Source, group: DeclaredGroup, name: str, other: str, port: int) -> str:
@@ -276,8 +278,8 @@ def _sizes(source: Source, group: DeclaredGroup, roles: list[str]) -> Iterator[P
     for name in inventory_groups(roles):
         if (cls := settings_classes().get(name)) and group.memory_mb < cls.min_memory_mb:
             at = source.at("groups", group.name, "memory_mb")
-            said = f"{group.memory_mb} MiB is too little for {label(name)}"
-            yield Problem(f"{at}: group {group.name}: {said}", f"write {cls.min_memory_mb}")
+            shortage = f"{group.memory_mb} MiB is too little for {label(name)}"
+            yield Problem(f"{at}: group {group.name}: {shortage}", f"write {cls.min_memory_mb}")
     try:
         heap.on_a_host(group.memory_mb, inventory_groups(group.roles))
     except UsageError as error:
@@ -319,19 +321,22 @@ def _addresses(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]
     taken: dict[Any, str] = {}
     for group in groups:
         for number, address in enumerate(group.addresses):
-            at, of = source.at("groups", group.name, "addresses", number), f"address {address} of group {group.name}"
+            at = source.at("groups", group.name, "addresses", number)
+            subject = f"address {address} of group {group.name}"
             if address in taken:
-                yield Problem(f"{at}: {of} is also in group {taken[address]}", "give each host a different address")
+                yield Problem(
+                    f"{at}: {subject} is also in group {taken[address]}", "give each host a different address"
+                )
             taken.setdefault(address, group.name)
             if not declared:
                 example = IPv4Network(f"{address}/24", strict=False)
                 yield Problem(
-                    f"{at}: {of}: fixed addresses need a declared network", f"write network: {example} at the top"
+                    f"{at}: {subject}: fixed addresses need a declared network", f"write network: {example} at the top"
                 )
             elif network and address not in network:
-                yield Problem(f"{at}: {of} is outside of network {network}", f"choose {_range(network)}")
+                yield Problem(f"{at}: {subject} is outside of network {network}", f"choose {_range(network)}")
             elif network and address not in list(network.hosts())[RESERVED:]:
-                yield Problem(f"{at}: {of} is reserved", f"choose {_range(network)}")
+                yield Problem(f"{at}: {subject} is reserved", f"choose {_range(network)}")
 
 
 def _range(network: IPv4Network) -> str:

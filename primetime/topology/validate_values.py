@@ -103,15 +103,16 @@ def _settings(source: Source, value: Any, misplaced: Callable[[str], str]) -> It
             hint = misplaced(key) or _hint_without_prefix(key, given)
             yield Problem(f"{source.key('settings', key)}: {key}: no role has such a setting", hint)
         elif not accepts_any(key):
-            found = problems({key: given}, source.at("settings", key))
-            yield from found
-            yield from [] if found else _range(source, key, given)
+            mistakes = problems({key: given}, source.at("settings", key))
+            yield from mistakes
+            yield from [] if mistakes else _range(source, key, given)
 
 
 def _hint_without_prefix(key: str, value: Any) -> str:
     names = setting_names()
     prefix = key.replace("/", "_")
-    if of_role := [name for name in names if name.startswith(f"{prefix}_")]:
+    of_role = [name for name in names if name.startswith(f"{prefix}_")]
+    if of_role:
         nested = [f"{prefix}_{inner}" for inner in value] if isinstance(value, dict) else []
         example = next((name for name in nested if name in names), of_role[0])
         return f"settings are not nested, so write each with its role in front, as in {example}"

@@ -168,11 +168,16 @@ def by_name(noun: str, name: Value, item: Value, hint: str) -> Value:
 
 def either(*kinds: Value) -> Value:
     """The first kind that accepts a value checks it. The hint is that of the first kind."""
-    return Value(
-        kinds[0].hint,
-        {"anyOf": [option.schema for option in kinds]},
-        lambda value: any(option.accepts(value) for option in kinds),
-    ).then(lambda place: next(option for option in kinds if option.accepts(place.value)).problems(place))
+
+    def accepts(value: Any) -> bool:
+        return any(option.accepts(value) for option in kinds)
+
+    def check(place: Place) -> Iterable[Problem]:
+        accepting = next(option for option in kinds if option.accepts(place.value))
+        return accepting.problems(place)
+
+    schema = {"anyOf": [option.schema for option in kinds]}
+    return Value(kinds[0].hint, schema, accepts).then(check)
 
 
 def custom(validate: Callable[[Source, Any], Iterable[Problem]], hint: str = "", **schema: Any) -> Value:

@@ -85,9 +85,9 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
     root = None
     try:
         root = yaml_text.compose(text, where if named else yaml_text.UNNAMED)
-        found = list(_problems(root, where, text)) if root else []
-        if found:
-            raise UsageError(joined(found))
+        problems = list(_problems(root, where, text)) if root else []
+        if problems:
+            raise UsageError(joined(problems))
         if root and "*" in text:
             _limit_aliases(root, where)
         _warn_of_cut_texts(root, where, text)
@@ -134,10 +134,17 @@ def _limit_aliases(root: yaml.Node, where: str) -> None:
 
 def _warn_of_cut_texts(root: yaml.Node | None, where: str, text: str) -> None:
     """No refusal, since version 0.4.0 accepted these files. After other values, `#word` is an ordinary comment."""
-    pairs = (pair for node in _nodes(root) if isinstance(node, yaml.MappingNode) for pair in node.value)
-    for node in (node for key, value in pairs if key.value in _FREE_TEXT for node in _nodes(value)):
+    for node in _free_text_nodes(root):
         if isinstance(node, yaml.ScalarNode) and (problem := yaml_traps.cut_text(text, node)):
             notices.send(f"warning: {where}{_position(node.start_mark)}: {problem}")
+
+
+def _free_text_nodes(root: yaml.Node | None) -> Iterator[yaml.Node]:
+    mappings = (node for node in _nodes(root) if isinstance(node, yaml.MappingNode))
+    for mapping in mappings:
+        for key, value in mapping.value:
+            if key.value in _FREE_TEXT:
+                yield from _nodes(value)
 
 
 def _culprit(root: yaml.Node | None) -> str:

@@ -89,10 +89,10 @@ def odd_space(text: str, line: int) -> Problem | None:
     """`:line:column: ...` of the last unusual space up to a line, which YAML does not accept; None without one."""
     lines = text.split("\n")
     for number in range(min(line, len(lines) - 1), -1, -1):
-        if found := _ODD_SPACE.search(lines[number].partition("#")[0]):
-            where = f":{number + 1}:{found.start() + 1}"
+        if space := _ODD_SPACE.search(lines[number].partition("#")[0]):
+            where = f":{number + 1}:{space.start() + 1}"
             return Problem(
-                f"{where}: not YAML: this space is the character U+{ord(found[0]):04X}, probably copied from a "
+                f"{where}: not YAML: this space is the character U+{ord(space[0]):04X}, probably copied from a "
                 "web page",
                 "replace it",
             )

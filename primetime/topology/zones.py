@@ -18,13 +18,14 @@ def place_nodes(topology: Topology, existing: Mapping[str, str], is_stack: bool 
     placed = {node.name: existing[node.name] for node in topology.nodes if existing.get(node.name) in zones}
 
     def crowding(node: NodeSpec, zone: str) -> tuple[int, float, int]:
-        there = [other for other in topology.nodes if placed.get(other.name) == zone]
-        peers = {group: sum(group in other.groups for other in there) for group in _services(node) if not is_stack}
-        return (
-            sum(count for group, count in peers.items() if settings_classes()[group].quorum),
-            sum(count / len(topology.in_group(group)) for group, count in peers.items()),
-            sum(other.name.rpartition("-")[0] == node.name.rpartition("-")[0] for other in there),
-        )
+        in_zone = [other for other in topology.nodes if placed.get(other.name) == zone]
+        services = [] if is_stack else _services(node)
+        peers = {group: sum(group in other.groups for other in in_zone) for group in services}
+        quorum_peers = sum(count for group, count in peers.items() if settings_classes()[group].quorum)
+        share_of_peers = sum(count / len(topology.in_group(group)) for group, count in peers.items())
+        host_group = node.name.rpartition("-")[0]
+        siblings = sum(other.name.rpartition("-")[0] == host_group for other in in_zone)
+        return quorum_peers, share_of_peers, siblings
 
     for number, node in enumerate(topology.nodes):
         turn = number % len(zones)

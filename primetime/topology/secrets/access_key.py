@@ -14,15 +14,15 @@ _ID_AND_SECRET = re.compile(r"\s*([\w.@+=-]{3,128}):([!-~]{8,})\s*")  # other se
 
 def split(secret: Value) -> tuple[str, str]:
     """(ID, secret key). PrimetimeError for a value of another form."""
-    found = _ID_AND_SECRET.fullmatch(secret.text)
-    if not found:
+    match = _ID_AND_SECRET.fullmatch(secret.text)
+    if not match:
         raise PrimetimeError(
             f"secret {secret.name} is not an AWS key: set the access key's ID, a colon and the secret key",
             hint=f"echo AKIA...:... | {program.command('secret', 'set', secret.name)}",
         )
-    return found[1], found[2]
+    return match[1], match[2]
 
 
 def split_valid(texts: Iterable[str]) -> list[tuple[str, str]]:
     """(ID, secret key) of each value that has this form. An earlier value may have been a mistake."""
-    return [(found[1], found[2]) for found in map(_ID_AND_SECRET.fullmatch, texts) if found]
+    return [(match[1], match[2]) for match in map(_ID_AND_SECRET.fullmatch, texts) if match]

@@ -26,13 +26,13 @@ class Key:
 
     def read(self) -> list[str]:
         """The keys, the current one first. PrimetimeError if there is none."""
-        found = self.from_variable() or self.from_file()
-        if not found:
+        ring = self.from_variable() or self.from_file()
+        if not ring:
             raise PrimetimeError(
                 f"The key for these {self.protects} is missing, and they cannot be read without it",
                 hint=f"restore {self.file}, or set {self.variable}",
             )
-        return found
+        return ring
 
     def make(self) -> bool:
         """Create a key if there is none; returns whether it was created."""

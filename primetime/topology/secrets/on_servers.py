@@ -49,8 +49,13 @@ class _Copies:
 
     @property
     def entries(self) -> list[tuple[str, Entry]]:
-        lines = [(name, text.split()) for _, files in self.files for name, text in files.items() if name != KEY_FILE]
-        return [(name, Entry(*words)) for name, words in lines if len(words) == 2]
+        entries = []
+        for _, files in self.files:
+            for name, text in files.items():
+                fields = text.split()
+                if name != KEY_FILE and len(fields) == 2:
+                    entries.append((name, Entry(*fields)))
+        return entries
 
 
 _read: dict[tuple[Path, str], _Copies] = {}
@@ -104,37 +109,44 @@ class ServerStore:
                     f"{self.site.topology} keeps its secrets on its servers, but no claimed server answers",
                     hint=f"{copies.silent[0].server} {copies.silent[0].problem}",
                 )
-            found = self.entries()
-            if not found:
+            entries = self.entries()
+            if not entries:
                 self.local.key.make()
-            self._check(found)
-            names, now = [name for name in values if replace or name not in found], datetime.now(UTC)
+            self._check(entries)
+            names = [name for name in values if replace or name not in entries]
+            now = datetime.now(UTC)
             for name in names:  # the date decides between copies, so it must grow, whatever this machine's clock says
-                after = datetime.fromisoformat(found[name].since) + timedelta(seconds=1) if name in found else now
-                found[name] = encrypt(self._cipher(), name, values[name], max(now, after))
-            self._write(found, copies.keys or self.local.key.read())
+                since = now
+                if name in entries:
+                    previous = datetime.fromisoformat(entries[name].since)
+                    since = max(now, previous + timedelta(seconds=1))
+                entries[name] = encrypt(self._cipher(), name, values[name], since)
+            self._write(entries, copies.keys or self.local.key.read())
         return names
 
     def share(self) -> None:
         """Give the newest secrets to the servers that have missed them, and to this machine."""
         with self.local.changing():
             copies = self._copies(is_fresh=True)
-            if found := self.entries():
-                self._check(found)
-                self._write(found, copies.keys or self.local.key.read())
+            entries = self.entries()
+            if entries:
+                self._check(entries)
+                self._write(entries, copies.keys or self.local.key.read())
 
     def change_key(self) -> str:
         """Encrypt everything with a new key. The secrets stay readable if this is interrupted at any point."""
         with self.local.changing():
-            copies, found, new = self._copies(is_fresh=True), self.entries(), keys.new()
+            copies = self._copies(is_fresh=True)
+            entries = self.entries()
+            new = keys.new()
             if copies.silent:
                 silent = copies.silent[0]
                 raise PrimetimeError(f"{silent.server} {silent.problem}", hint="every server must get the new key")
-            self._check(found)
+            self._check(entries)
             old = copies.keys or self.local.key.read()
             self.local.key.write([new, *self._all_keys()])
             self._push({}, [new, *old])
-            self._write(found, [new, *old])
+            self._write(entries, [new, *old])
             self._write(self.entries(), [new])
         return f"the secrets of {self.site.topology} are encrypted with the new key in {self.local.key.file}"
 
@@ -160,14 +172,15 @@ class ServerStore:
         holders = self.key_holders()
 
         def push(copy: tuple[ReachedServer, dict[str, str]]) -> None:
-            found, files = copy
+            reached, files = copy
             wanted = {name: f"{entry.since} {entry.token}\n" for name, entry in entries.items()}
-            if found.server.name not in holders:
+            if reached.server.name not in holders:
                 wanted = {KEY_FILE: "", **wanted}
             elif KEY_FILE in files or not os.environ.get(keys.VARIABLE):  # a key from there stays with the team
                 wanted = {KEY_FILE: "".join(f"{key}\n" for key in ring), **wanted}
-            if changed := {name: text for name, text in wanted.items() if files.get(name, "") != text}:
-                found.call(state_files, "write", folder=SECRETS_FOLDER, files=changed)
+            changed = {name: text for name, text in wanted.items() if files.get(name, "") != text}
+            if changed:
+                reached.call(state_files, "write", folder=SECRETS_FOLDER, files=changed)
                 files.update(changed)
 
         in_parallel(push, self._copies().files)
@@ -182,10 +195,10 @@ class ServerStore:
     def _read_copies(self, is_fresh: bool) -> _Copies:
         if is_fresh:
             host_knowledge.forget()
-        found = self.site.survey() if is_fresh else self.site.survey_promptly()
-        copies = _Copies.on(found)
+        servers = self.site.survey() if is_fresh else self.site.survey_promptly()
+        copies = _Copies.on(servers)
         ring = [*copies.keys, *self._local_keys()]
-        if len(found) < len(self.site.servers) and not all(_opens(ring, entry) for _, entry in copies.entries):
+        if len(servers) < len(self.site.servers) and not all(_opens(ring, entry) for _, entry in copies.entries):
             return _Copies.on(self.site.survey())  # a late server may have the key
         return copies
 

@@ -45,8 +45,8 @@ class ParameterStore:
 
     def since(self, name: str) -> datetime | None:
         """When a secret was set; None if it is not. Machines may call this for secrets that they may read."""
-        found = self._driver.find_parameter(self.path + name)
-        return found.changed if found else None
+        parameter = self._driver.find_parameter(self.path + name)
+        return parameter.changed if parameter else None
 
     def set(self, values: Mapping[str, str], *, replace: bool = True) -> list[str]:
         """Store values; without `replace` only missing ones. Returns the changed names."""

@@ -69,16 +69,16 @@ class Store:
     def set(self, values: Mapping[str, str], *, replace: bool = True) -> list[str]:
         """Encrypt and store values; without `replace` only missing ones. Returns the changed names."""
         with self.changing():
-            found = self.entries()
-            if found:
-                self._check(found)  # all values in a file must have the same key
+            entries = self.entries()
+            if entries:
+                self._check(entries)  # all values in a file must have the same key
             else:
                 self.key.make()
-            names = [name for name in values if replace or name not in found]
+            names = [name for name in values if replace or name not in entries]
             now, cipher = datetime.now(UTC), self._cipher()
             new = {name: encrypt(cipher, name, values[name], now) for name in names}
             if new:
-                self.write({**found, **new})
+                self.write({**entries, **new})
             return names
 
     def change_key(self) -> str:
@@ -87,14 +87,14 @@ class Store:
         The file stays readable if this is interrupted at any point.
         """
         with self.changing():
-            found = self.entries()
+            entries = self.entries()
             old = self.key.read()
-            self._check(found)
+            self._check(entries)
             new = keys.new()
             self.key.write([new, *old])
             cipher = self._cipher()
             self.write(
-                {name: Entry(line.since, cipher.rotate(line.token.encode()).decode()) for name, line in found.items()}
+                {name: Entry(line.since, cipher.rotate(line.token.encode()).decode()) for name, line in entries.items()}
             )
             self.key.write([new])
         return f"{self.file} is encrypted with the new key in {self.key.file}"

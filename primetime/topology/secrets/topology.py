@@ -59,13 +59,17 @@ def declared(topology: Topology) -> dict[str, tuple[str, Secret]]:
     for each in topology.instance_groups:
         groups += [group for group in inventory_groups(list(each.roles)) if group not in groups]
     of_app = topology.app.declared_secrets() if topology.app else []
-    return {
-        secret.name: (group, secret)
-        for group in groups
-        if group in settings_classes()
-        for secret in (*settings_classes()[group].secrets, *_named_by_settings(group, topology))
-        if _is_needed(secret, group, topology)
-    } | {**_shared_with_app(topology), **{secret.name: (app.ROLE, secret) for secret in of_app}}
+    secrets = {}
+    for group in groups:
+        if group not in settings_classes():
+            continue
+        for secret in (*settings_classes()[group].secrets, *_named_by_settings(group, topology)):
+            if _is_needed(secret, group, topology):
+                secrets[secret.name] = (group, secret)
+    secrets |= _shared_with_app(topology)
+    for secret in of_app:
+        secrets[secret.name] = (app.ROLE, secret)
+    return secrets
 
 
 def _named_by_settings(group: str, topology: Topology) -> tuple[Secret, ...]:
@@ -84,12 +88,13 @@ def _shared_with_app(topology: Topology) -> dict[str, tuple[str, Secret]]:
         readers["collector_certificate"] = "app_web"
         if topology.settings.get("collector_acme_eab"):
             readers.setdefault("collector_acme_eab", "collector_renewer")  # for a topology without collectors
-    return {
-        secret.name: (group, replace(secret, readers=(*secret.readers, readers[secret.name])))
-        for group, cls in settings_classes().items()
-        for secret in cls.secrets
-        if secret.name in readers
-    }
+    shared = {}
+    for group, cls in settings_classes().items():
+        for secret in cls.secrets:
+            if secret.name in readers:
+                all_readers = (*secret.readers, readers[secret.name])
+                shared[secret.name] = (group, replace(secret, readers=all_readers))
+    return shared
 
 
 def _is_needed(secret: Secret, group: str, topology: Topology) -> bool:
@@ -155,15 +160,15 @@ def check(topology: Topology) -> None:
 
 def value(topology: Topology, name: str) -> Value:
     """The value of a secret. PrimetimeError if it is not set."""
-    found = store(topology).get(require_declared(topology, name))
-    if found is None:
+    value = store(topology).get(require_declared(topology, name))
+    if value is None:
         if not topology.can(Ability.KEEP_STATE):  # machines on EC2 may not list secrets
             check(topology)
         raise PrimetimeError(
             f"Secret {name} of {topology.name} is not set",
             hint=f"{topology.command('secret', 'list')} shows which secrets are set",
         )
-    return found
+    return value
 
 
 def require_declared(topology: Topology, name: str) -> str:
