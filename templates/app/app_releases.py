@@ -47,29 +47,30 @@ def write(path: Path, text: str) -> None:
 
 def receive(version: str, sha256: str) -> None:
     """Unpack a release from standard input. It appears only if it is complete and its checksum is right."""
-    there = folder(version)
-    if there.is_dir():
+    release = folder(version)
+    if release.is_dir():
         while sys.stdin.buffer.read(1 << 20):
             pass
         return
-    there.parent.mkdir(parents=True, exist_ok=True)
-    making, digest = folder(f".new-{version}"), hashlib.sha256()
-    shutil.rmtree(making, ignore_errors=True)
-    making.mkdir()
-    unpack = subprocess.Popen(["tar", "-xf", "-", "-C", making, "--no-same-owner"], stdin=subprocess.PIPE)
+    release.parent.mkdir(parents=True, exist_ok=True)
+    staging = folder(f".new-{version}")
+    digest = hashlib.sha256()
+    shutil.rmtree(staging, ignore_errors=True)
+    staging.mkdir()
+    unpack = subprocess.Popen(["tar", "-xf", "-", "-C", staging, "--no-same-owner"], stdin=subprocess.PIPE)
     assert unpack.stdin
     while part := sys.stdin.buffer.read(1 << 20):
         digest.update(part)
         unpack.stdin.write(part)
     unpack.stdin.close()
     if unpack.wait() or digest.hexdigest() != sha256:
-        shutil.rmtree(making, ignore_errors=True)
+        shutil.rmtree(staging, ignore_errors=True)
         raise Failed(f"release {version} arrived with a wrong checksum: run the command again")
-    synced = subprocess.run(["sync", "-f", making], capture_output=True, text=True)
+    synced = subprocess.run(["sync", "-f", staging], capture_output=True, text=True)
     if synced.returncode:
-        shutil.rmtree(making, ignore_errors=True)
+        shutil.rmtree(staging, ignore_errors=True)
         raise Failed(f"release {version} cannot be written to the disk: {synced.stderr.strip()}")
-    rename(making, there)
+    rename(staging, release)
 
 
 def touch(version: str) -> None:
@@ -82,9 +83,8 @@ def touch(version: str) -> None:
 def remove_old() -> None:
     """Remove all but the latest releases and those in the slots."""
     used = {link.readlink().name for link in HOME.glob("*/*") if link.is_symlink()}
-    found = sorted(
-        (path for path in (HOME / "releases").iterdir() if path.is_dir()), key=lambda path: path.stat().st_mtime
-    )
-    for path in found[:-KEPT]:
+    releases = [path for path in (HOME / "releases").iterdir() if path.is_dir()]
+    releases.sort(key=lambda path: path.stat().st_mtime)
+    for path in releases[:-KEPT]:
         if path.name not in used:
             shutil.rmtree(path, ignore_errors=True)

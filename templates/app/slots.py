@@ -55,8 +55,8 @@ def next_step(
     wanted: tuple[str, str], serving: str | None, standby: str | None, slots: dict[str, Slot]
 ) -> tuple[str, str]:
     """Return the next (step, slot) on the way from the current state to the `wanted` release."""
-    here = slots.get(serving or "")
-    stays = here is not None and here.has == wanted
+    current = slots.get(serving or "")
+    stays = current is not None and current.has == wanted
     target = serving if serving and stays else other(serving)
     slot = slots[target]
     if slot.has != wanted:
@@ -67,8 +67,8 @@ def next_step(
         return WAIT, target
     if not stays:
         return PASS, target
-    left = other(target)  # left by an interrupted run
-    return (END, left) if slots[left].runs and left != standby else (DONE, target)
+    leftover = other(target)  # left by an interrupted run
+    return (END, leftover) if slots[leftover].runs and leftover != standby else (DONE, target)
 
 
 def complaint(before: tuple[int, int], now: tuple[int, int], restarts: int, away_s: float) -> str:
@@ -101,8 +101,8 @@ class Process:
         self.record = self._read()
 
     def _read(self) -> dict[str, Any]:
-        found = json.loads(self.file.read_text()) if self.file.exists() else {}
-        return {"serving": None, "standby": None, "has": {}, "previous": None, "trouble": None, **found}
+        saved = json.loads(self.file.read_text()) if self.file.exists() else {}
+        return {"serving": None, "standby": None, "has": {}, "previous": None, "trouble": None, **saved}
 
     def save(self, **changes: object) -> None:
         self.record |= changes
@@ -123,8 +123,8 @@ class Process:
 
     def shown(self, slot: str) -> dict[str, str]:
         command = ["systemctl", "show", "--property=ActiveState,NRestarts,ExecMainStatus", self.unit(slot)]
-        said = subprocess.run(command, capture_output=True, text=True).stdout
-        return dict(line.partition("=")[::2] for line in said.splitlines())
+        properties = subprocess.run(command, capture_output=True, text=True).stdout
+        return dict(line.partition("=")[::2] for line in properties.splitlines())
 
     def systemctl(self, *words: str) -> str:
         done = subprocess.run(["systemctl", "--quiet", *words], capture_output=True, text=True)
@@ -199,8 +199,8 @@ class Process:
     def start(self, slot: str) -> None:
         if slot != self.record["serving"]:
             self.front.set(slot, "drain")
-        if said := self.systemctl("start", self.unit(slot)):
-            print(said, flush=True)
+        if error := self.systemctl("start", self.unit(slot)):
+            print(error, flush=True)
             time.sleep(0.5)
 
     def pass_to(self, slot: str) -> None:
@@ -247,28 +247,30 @@ class Process:
 
     # messages
 
-    def words(self, slot: str, since: float) -> str:
+    def describe(self, slot: str, since: float) -> str:
         """Return the slot's current answer, and its log since it was started."""
         path = self.health_paths()[slot]
         url = f"http://127.0.0.1:{self.config['ports'][slot]}{path}"
-        asked = urllib.request.Request(url, headers={"Host": "localhost"})
+        request = urllib.request.Request(url, headers={"Host": "localhost"})
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
-            with opener.open(asked, timeout=5) as answer:
-                said = f"{answer.status}"
+            with opener.open(request, timeout=5) as answer:
+                outcome = f"{answer.status}"
         except urllib.error.HTTPError as error:
             first = error.read(300).decode(errors="replace").strip().partition("\n")[0]
-            said = f"{error.code} {first}".strip()
+            outcome = f"{error.code} {first}".strip()
         except (OSError, ValueError) as error:
-            said = f"nothing ({getattr(error, 'reason', error)})"
+            outcome = f"nothing ({getattr(error, 'reason', error)})"
         command = ["journalctl", "--quiet", "--no-pager", "--output=cat", "--lines=20", f"--since=@{int(since)}"]
         logged = subprocess.run([*command, "--unit", self.unit(slot)], capture_output=True, text=True).stdout
-        return f"GET {path} answers {said}; log:\n{logged.strip() or 'nothing'}"
+        return f"GET {path} answers {outcome}; log:\n{logged.strip() or 'nothing'}"
 
 
 def take(process: Process, version: str) -> None:
     process.begin_front()
-    wanted, began, ends = (version, process.made_of()), time.time(), None
+    wanted = (version, process.made_of())
+    began = time.time()
+    ends = None
     while True:
         step, slot = process.next_step(wanted)
         if step == DONE:
@@ -282,11 +284,11 @@ def take(process: Process, version: str) -> None:
             if restarts < RESTARTS and time.monotonic() < ends:
                 time.sleep(0.1)
                 continue
-            often = f"ended {restarts} times" if restarts >= RESTARTS else "did not answer in time"
-            said = process.words(slot, began)
+            failure = f"ended {restarts} times" if restarts >= RESTARTS else "did not answer in time"
+            evidence = process.describe(slot, began)
             if slot != process.record["serving"]:
                 process.end(slot)
-            raise Failed(f"release {version} {often}: {said}")
+            raise Failed(f"release {version} {failure}: {evidence}")
         print(f"{version}: {step} {slot}", flush=True)
         if step == END:
             process.end(slot)
@@ -317,7 +319,10 @@ def watch(process: Process) -> None:
                 process.route()
             base, now = record["answers"]["base"], counts(line)
             is_working = is_busy(line) and (now[0] > answered or process.name == "worker")  # a job may take hours
-            away_since = None if is_prompt(line) or is_working else away_since or time.monotonic()
+            if is_prompt(line) or is_working:
+                away_since = None
+            elif not away_since:
+                away_since = time.monotonic()
             answered = now[0]
             restarts = int(shown.get("NRestarts") or 0) - record["restarts"]
             ended = restarts > 0 or shown.get("ActiveState") != "active"
@@ -347,7 +352,7 @@ def go_back(process: Process, why: str) -> None:
     process.save(serving=slot, standby=failed, since=now, until=now, previous=trouble["version"], trouble=trouble)
     process.route()
     app_releases.touch(process.link(slot).readlink().name)
-    process.save(trouble={**trouble, "said": process.words(failed, record["since"])})
+    process.save(trouble={**trouble, "said": process.describe(failed, record["since"])})
     process.end(failed)
     print(f"{trouble['version']} was replaced by {process.version(slot)}: {why}", flush=True)
 

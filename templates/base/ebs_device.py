@@ -32,7 +32,11 @@ def is_written(sector: bytes) -> bool:
 def has_traces(device: Path) -> bool:
     """Whether something was written near the beginning, where every format has its headers."""
     with device.open("rb") as file:
-        return any(is_written(sector) for _ in range(SEARCHED // SECTOR) if (sector := file.read(SECTOR)))
+        for _ in range(SEARCHED // SECTOR):
+            sector = file.read(SECTOR)
+            if sector and is_written(sector):
+                return True
+    return False
 
 
 def is_all_zeros(device: Path) -> bool:

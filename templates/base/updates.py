@@ -94,12 +94,12 @@ def outdated() -> list[str]:
 
 def with_security_update(names: list[str]) -> set[str]:
     """Those of `names` for which a suite `*-security` has a newer version, even if another suite has the newest."""
-    found = set()
+    affected = set()
     for block in re.split(r"^(?=\S)", run("apt-cache", "policy", *names) if names else "", flags=re.MULTILINE):
         newer = block.partition("\n *** ")[0]  # the table begins with the highest version, and marks the installed one
         if re.search(r"^ +\d+ \S+ \S+-security/", newer, re.MULTILINE):
-            found.add(block.partition(":\n")[0])
-    return found
+            affected.add(block.partition(":\n")[0])
+    return affected
 
 
 def command(only_security: bool) -> list[str]:

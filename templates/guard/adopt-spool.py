@@ -35,10 +35,10 @@ class Unfinished(Exception):
 
 def spool_path() -> Path:
     """Return the path of this host's own spool."""
-    found = re.search(r'^spool = "(.*)"$', CONFIG.read_text(), re.MULTILINE)
-    if not found:
+    setting = re.search(r'^spool = "(.*)"$', CONFIG.read_text(), re.MULTILINE)
+    if not setting:
         raise Unfinished(f"{CONFIG} names no spool: converge this host")
-    return Path(found[1])
+    return Path(setting[1])
 
 
 def config_of(volume: str, folder: Path) -> str:
@@ -55,9 +55,11 @@ def shipped(volume: str) -> int:
     done = subprocess.run(["systemctl", "start", unit])
     if done.returncode == 0:
         return 0
-    said = subprocess.run(["systemctl", "show", "-P", "ExecMainStatus", unit], capture_output=True, text=True).stdout
+    exit_code = subprocess.run(
+        ["systemctl", "show", "-P", "ExecMainStatus", unit], capture_output=True, text=True
+    ).stdout
     subprocess.run(["systemctl", "reset-failed", unit])
-    return int(said.strip() or 1)
+    return int(exit_code.strip() or 1)
 
 
 def give_to_collector(folder: Path) -> None:
@@ -85,41 +87,41 @@ def adopt(volume: str) -> str:
     if done.returncode == NEVER_USED:
         folder.rmdir()
         return "shipped"
-    said = " ".join(done.stderr.split())
-    if done.returncode and REFUSED in said:
+    error = " ".join(done.stderr.split())
+    if done.returncode and REFUSED in error:
         folder.rmdir()
-        return said
+        return error
     if done.returncode:
-        raise Unfinished(f"{volume}: {said}")
+        raise Unfinished(f"{volume}: {error}")
     give_to_collector(folder)
     (RESULTS / f"{volume}.toml").write_text(config_of(volume, folder))
     code = shipped(volume)
     if code not in (0, UNSHIPPABLE):
         raise Unfinished(f"{volume}: its shipper exited with {code}: see journalctl -u primetime-shipper@{volume}")
-    left = sorted(each.stem for each in folder.iterdir() if each.suffix in (".open", ".sealed"))
+    unshipped = sorted(each.stem for each in folder.iterdir() if each.suffix in (".open", ".sealed"))
     subprocess.run(["umount", folder], check=True)
     folder.rmdir()
     (RESULTS / f"{volume}.toml").unlink()
-    return f"cannot be shipped: {', '.join(left)}" if code or left else "shipped"
+    return f"cannot be shipped: {', '.join(unshipped)}" if code or unshipped else "shipped"
 
 
 def main() -> int:
     troubles = 0
-    for asked in sorted(each.name for each in WANTED.iterdir()) if WANTED.is_dir() else []:
-        if not (found := REQUEST.fullmatch(asked)):
-            print(f"{asked!r} in {WANTED} is not a request: remove it", flush=True)
+    for name in sorted(each.name for each in WANTED.iterdir()) if WANTED.is_dir() else []:
+        if not (request := REQUEST.fullmatch(name)):
+            print(f"{name!r} in {WANTED} is not a request: remove it", flush=True)
             continue
         try:
-            result = adopt(found[1])
+            result = adopt(request[1])
         except (Unfinished, OSError, subprocess.CalledProcessError) as error:
             print(f"retrying: {error}", flush=True)
             troubles += 1
             continue
-        print(f"<{6 if result == 'shipped' else 3}>{found[1]}: {result}", flush=True)
-        draft = RESULTS / f".{asked}"
+        print(f"<{6 if result == 'shipped' else 3}>{request[1]}: {result}", flush=True)
+        draft = RESULTS / f".{name}"
         draft.write_text(f"{result}\n")
-        draft.rename(RESULTS / asked)
-        (WANTED / asked).unlink()
+        draft.rename(RESULTS / name)
+        (WANTED / name).unlink()
     return 1 if troubles else 0
 
 

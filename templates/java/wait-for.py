@@ -69,8 +69,8 @@ def get(where: str) -> bytes:
 
 
 def bean(where: str, name: str) -> "dict[str, Any]":
-    found = json.loads(get(f"{where}/jmx?qry=Hadoop:service={name}"))["beans"]
-    return found[0] if found else {}  # the port is open before the beans exist
+    beans = json.loads(get(f"{where}/jmx?qry=Hadoop:service={name}"))["beans"]
+    return beans[0] if beans else {}  # the port is open before the beans exist
 
 
 def namenode(where: str) -> bool:

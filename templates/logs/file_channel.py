@@ -61,8 +61,8 @@ class FileChannel:
         self._table = FileTable()
         self._files = LogFiles(self._sources, self._table)
         self._saved = SavedPositions(saved, self._sources, self._table)
-        self._most = min(most, MAX_REQUEST_BYTES)
-        self._room = StoreRoom(declared.with_name("room.json"), self._most)
+        self._request_bytes = min(most, MAX_REQUEST_BYTES)
+        self._room = StoreRoom(declared.with_name("room.json"), self._request_bytes)
         self._send = send
         self._report = report
         self._encoder = Encoder()
@@ -96,7 +96,7 @@ class FileChannel:
         has_work = any(file.has_work for file in self._files.list_read())
         if has_work and not self._is_disk_full and (not must_ask or self._room.has_room()):
             self._fill_request()
-        is_full = self._request.size >= self._most
+        is_full = self._request.size >= self._request_bytes
         self._deliver()
         self._publish()
         return is_full and not self._is_disk_full
@@ -146,7 +146,7 @@ class FileChannel:
             size_before = self._request.size
             for records, seen_at in self._files.take():
                 self._request.add(records, seen_at)
-                if self._request.size >= self._most:
+                if self._request.size >= self._request_bytes:
                     return
 
     def _deliver(self) -> None:

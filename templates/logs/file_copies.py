@@ -17,6 +17,7 @@ from log_sources import Claim
 
 ABSENT = (State.DETACHED, State.MISSING, State.GONE)
 MAX_OPEN_PACKED = 200  # each holds a descriptor and buffers
+_UNKNOWN = 1 << 62  # above any size or time
 
 
 def place_new_files(table: FileTable) -> None:
@@ -54,7 +55,7 @@ def _order(file: LogFile) -> tuple[bool, int, int, int]:
     """Originals come before their copies, and older files before newer ones. Of known copies, the longest is first."""
     claim = _claim_of(file)
     may_be_copy = claim.looks_like_copy or claim.origin != claim.path
-    known_size = file.position.size if file.copy_of else 1 << 62
+    known_size = file.position.size if file.copy_of else _UNKNOWN
     return may_be_copy, -known_size, file.position.modified_ns, file.born_ns
 
 
@@ -142,7 +143,7 @@ def _find_listed_original(table: FileTable, new: LogFile) -> LogFile | None:
     for old in table.with_path(claim.origin, State.ACTIVE, State.QUIET):
         if not _has_same_head(new, old):
             continue
-        is_younger = min(new.born_ns or 1 << 62, new.position.modified_ns) >= old.born_ns
+        is_younger = min(new.born_ns or _UNKNOWN, new.position.modified_ns) >= old.born_ns
         is_usual_copy = claim.looks_like_copy and is_younger and not old.is_rotated
         is_likely = is_usual_copy or bool(new.copy_of) or _is_proved(new, old, new.position.size)
         if is_likely and _is_start_of(new, old):
@@ -169,7 +170,7 @@ def _find_replaced(table: FileTable, new: LogFile) -> tuple[LogFile | None, int]
     """The absent file with the most sent bytes that `new` has too, and the offset after them."""
     claim = _claim_of(new)
     replaced = None
-    most = 0
+    most_sent = 0
     for old in _list_absent(table, new):
         if not claim.looks_like_copy and old.name != new.name:
             continue
@@ -179,8 +180,8 @@ def _find_replaced(table: FileTable, new: LogFile) -> tuple[LogFile | None, int]
             continue
         if _has_offset(new, old) or _is_start_of_detached(new, old):
             replaced = old
-            most = sent
-    return replaced, most
+            most_sent = sent
+    return replaced, most_sent
 
 
 def _list_absent(table: FileTable, new: LogFile) -> list[LogFile]:

@@ -84,7 +84,7 @@ def read_entries(stream: Stream) -> Iterator[tuple[bytes, bytes] | None]:
             entry = bytearray()
             cursor = b""
         elif line.startswith(b"__CURSOR="):
-            cursor = line[9:-1]
+            cursor = line[len(b"__CURSOR=") : -1]
         elif b"=" not in line:  # a binary field: its length, its bytes, a newline
             size = stream.read_exactly(8)
             entry += size
@@ -128,10 +128,12 @@ def annotate(cursor: bytes, entry: bytes, report: Report) -> bytes:
         entry = b"%sPRIMETIME_SEQNUM=%d\n\n" % (entry[:-1], int(number[2], 16))
     if UNARCHIVED in entry and b"\n_SYSTEMD_UNIT=primetime-logs-store.service\n" in entry:
         report.note_loss("lines that were not archived yet")
-    gap = b"\n_TRANSPORT=driver\n" in entry and SUPPRESSED.search(entry)
+    is_from_journald = b"\n_TRANSPORT=driver\n" in entry
+    gap = SUPPRESSED.search(entry) if is_from_journald else None
     if gap:  # journald logs this only as info
+        count, unit = gap.groups()
         report.note_loss("lines above the journal's rate limit")
         entry += b"".join(re.findall(rb"(?m)^(?:__\w+_TIMESTAMP|_BOOT_ID|_HOSTNAME)=.*\n", entry))
-        entry += b"_TRANSPORT=primetime\nPRIORITY=4\n_SYSTEMD_UNIT=%s\n" % gap[2]
-        entry += b"MESSAGE=gap: the journal dropped %s lines above base_journal_burst\n\n" % gap[1]
+        entry += b"_TRANSPORT=primetime\nPRIORITY=4\n_SYSTEMD_UNIT=%s\n" % unit
+        entry += b"MESSAGE=gap: the journal dropped %s lines above base_journal_burst\n\n" % count
     return entry

@@ -149,7 +149,9 @@ class LogFile:
         if position.head and (size < position.size or not position.is_in(content)):
             return False
         if not position.head:
-            position.start = position.offset = position.size = start
+            position.start = start
+            position.offset = start
+            position.size = start
         if head and size > position.size:
             self._note_growth()
             position.size = size
@@ -172,9 +174,10 @@ class LogFile:
             return None
         content = self.open()
         position = self.position
-        back = min(position.offset - position.start, SAMPLE_BYTES)
-        piece = content.read(position.offset - back, back + min(PIECE_BYTES, self.unsent_bytes))
-        data = piece[back:]
+        sent_bytes = min(position.offset - position.start, SAMPLE_BYTES)  # read again for the next checksum
+        new_bytes = min(PIECE_BYTES, self.unsent_bytes)
+        piece = content.read(position.offset - sent_bytes, sent_bytes + new_bytes)
+        data = piece[sent_bytes:]
         if not data or not (self.is_packed or position.is_in(content)):
             return None  # it was truncated since the last scan
         cut = self._cut(data)
@@ -185,7 +188,7 @@ class LogFile:
             if self._record_waits_since is None and not self.half_line:
                 self._record_waits_since = time.monotonic()
             return None
-        end = back + cut.used
+        end = sent_bytes + cut.used
         position.offset += cut.used
         position.tail_crc = zlib.crc32(piece[max(0, end - SAMPLE_BYTES) : end])
         position.is_in_record = cut.is_part

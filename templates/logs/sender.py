@@ -115,11 +115,11 @@ def _write(file: Path, cursor: bytes, mode: str) -> None:
 class Sender:
     """Sends the journal in batches, and gives the files their turn between two batches."""
 
-    def __init__(self, url: str, cursor_file: Path, most: int, wait_s: float, report: Report) -> None:
+    def __init__(self, url: str, cursor_file: Path, batch_bytes: int, wait_s: float, report: Report) -> None:
         self.files: FileChannel | None = None
         self._url = url
         self._cursor_file = cursor_file
-        self._most = most
+        self._batch_bytes = batch_bytes
         self._wait_s = wait_s
         self._report = report
         self._cursor = cursor_file.read_bytes() if cursor_file.exists() else b""  # of the last entry that was read
@@ -138,16 +138,16 @@ class Sender:
         self._read_at = time.monotonic()
         self._is_current = True
         self._files_have_more = bool(self.files)
-        for found in read_entries(stream):
+        for entry in read_entries(stream):
             began_at = time.monotonic()
-            if found:
-                self._add(*found)
+            if entry:
+                self._add(*entry)
             elif not self._batch:
                 self._first_cursor = b""
             is_idle = not self._batch and began_at - self._read_at >= self._wait_s
             if began_at - self._read_at > CURRENT_S:
                 self._is_current = True
-            if not found or len(self._batch) >= self._most or began_at >= self._due_at:
+            if not entry or len(self._batch) >= self._batch_bytes or began_at >= self._due_at:
                 self._send_batch()
             if follow and not self._batch:
                 self._forward_files(began_at)
@@ -216,14 +216,14 @@ class Sender:
 def main(url: str, cursor_file: str, batch_kb: str, wait_ms: str) -> None:
     signal.signal(signal.SIGTERM, end)
     cursor = Path(cursor_file)
-    most = int(batch_kb) << 10
+    batch_bytes = int(batch_kb) << 10
     report = Report()
     report.note_progress(False)
-    sender = Sender(url, cursor, most, int(wait_ms) / 1000, report)
+    sender = Sender(url, cursor, batch_bytes, int(wait_ms) / 1000, report)
     if DECLARED.exists():
         from file_channel import FileChannel  # imported late: other hosts do not have it
 
-        sender.files = FileChannel(DECLARED, cursor.with_name("files"), most, sender.send, report)
+        sender.files = FileChannel(DECLARED, cursor.with_name("files"), batch_bytes, sender.send, report)
         sender.files.resume()
         sender.forward(follow=False)  # on a busy host, a pause of --follow is not the journal's end
     sender.forward(follow=True)

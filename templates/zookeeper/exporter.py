@@ -29,13 +29,15 @@ def asked(address: str, port: int) -> str:
 
 def rendered(answer: str) -> str:
     """Convert the answer to Prometheus' text format."""
-    lines = answer.splitlines()
-    found = [matched for line in lines if (matched := NUMBER.fullmatch(line))]
-    states = [matched[1] for line in lines if (matched := STATE.fullmatch(line))]
-    samples: list[tuple[str, object]] = [("up", int(bool(states)))]
-    samples += [(f'server_state{{state="{state}"}}', 1) for state in states]
-    samples += [(matched[1], matched[2]) for matched in found]
-    return "".join(f"zookeeper_{name} {value}\n" for name, value in samples)
+    states = []
+    numbers = []
+    for line in answer.splitlines():
+        if state := STATE.fullmatch(line):
+            states.append(f'server_state{{state="{state[1]}"}} 1')
+        if number := NUMBER.fullmatch(line):
+            numbers.append(f"{number[1]} {number[2]}")
+    samples = [f"up {int(bool(states))}", *states, *numbers]
+    return "".join(f"zookeeper_{sample}\n" for sample in samples)
 
 
 if __name__ == "__main__":

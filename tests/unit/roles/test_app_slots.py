@@ -113,7 +113,7 @@ def process(slots: ModuleType, host: Host) -> Any:
     made.front.ask = host.ask
     made.systemctl = host.systemctl
     made.shown = lambda slot: {"ActiveState": "active" if host.running[slot] else "inactive", "NRestarts": "0"}
-    made.words = lambda slot, since: "it says nothing"
+    made.describe = lambda slot, since: "it says nothing"
     return made
 
 
