@@ -29,15 +29,16 @@ def variable(kind: str, name: str) -> str:
 
 def services(app: App) -> dict[str, str]:
     """Return `QUEUE_<NAME>`, `BUCKET_<NAME>`, `WEB_URL`, and the variables that AWS's libraries need."""
-    found = {"WEB_URL": where} if (where := _web_url()) else {}
-    if on := this_host.cloud():
-        return found | _aws_variables(app, *on)
+    web_url = _web_url()
+    variables = {"WEB_URL": web_url} if web_url else {}
+    if cloud := this_host.cloud():
+        return variables | _aws_variables(app, *cloud)
     if not this_host.peers("moto"):
-        return found
+        return variables
     endpoint = f"http://{this_host.peers('moto')[0].address}:{from_data(Moto, host.data).port}"
-    found |= {variable("QUEUE", each.name): f"{endpoint}/{ACCOUNT}/{each.name}" for each in app.queues}
-    found |= {variable("BUCKET", name): name for name in app.buckets}
-    return found | {
+    variables |= {variable("QUEUE", each.name): f"{endpoint}/{ACCOUNT}/{each.name}" for each in app.queues}
+    variables |= {variable("BUCKET", name): name for name in app.buckets}
+    return variables | {
         "AWS_ENDPOINT_URL": endpoint,
         "AWS_REGION": REGION,
         "AWS_DEFAULT_REGION": REGION,

@@ -25,11 +25,11 @@ def _status(host: Host, process: str) -> Any:
 def test_the_deployed_release_is_active(host: Host, node: LiveNode) -> None:
     """Before the first deploy, it reports that there is no release."""
     recorded = node.data["app_release"].get("version", "")
-    found = _status(host, "web")
-    assert found["version"] == recorded, (
-        f"{found['version'] or 'no release'} is active, {recorded or 'none'} was deployed"
+    status = _status(host, "web")
+    assert status["version"] == recorded, (
+        f"{status['version'] or 'no release'} is active, {recorded or 'none'} was deployed"
     )
-    assert found["answers"] == bool(recorded), "it does not answer"
+    assert status["answers"] == bool(recorded), "it does not answer"
     assert _health_response(node) == ("ready" if recorded else "nothing was deployed yet")
 
 

@@ -18,14 +18,17 @@ JOBS = f"{CONFIG}/jobs.toml"
 
 @deploy("App worker")
 def app_worker() -> None:
-    settings, app = this_host.settings(AppWorker), this_host.app()
+    settings = this_host.settings(AppWorker)
+    app = this_host.app()
     environment = keep_slots("worker", settings, "127.0.0.1")
     tar = this_host.artifacts("worker")
     bundle = f"/opt/primetime/{Path(tar).stem}"
     unpack_tar(name="Unpack the bundle of the message service", tar=tar, into=bundle)
-    urls, group = services(app), group_of(this_host.name())
-    on = this_host.cloud()
-    here = next((each for each in on[0].groups if each.name == group), None) if on else None
+    urls = services(app)
+    group = group_of(this_host.name())
+    cloud = this_host.cloud()
+    cloud_groups = cloud[0].groups if cloud else ()
+    cloud_group = next((each for each in cloud_groups if each.name == group), None)
     config = files.template(
         name="Write the configuration of the message service",
         src="templates/app/jobs.toml.j2",
@@ -35,8 +38,8 @@ def app_worker() -> None:
         worker=settings,
         address=this_host.address(),
         state=f"{STATE}/worker.json",
-        member=here is not None and here.scales,
-        idle_s=here.scale_by.idle_s if here and here.scale_by else 0.0,
+        member=cloud_group is not None and cloud_group.scales,
+        idle_s=cloud_group.scale_by.idle_s if cloud_group and cloud_group.scale_by else 0.0,
         queues=[(each, urls[variable("QUEUE", each.name)]) for each in consumed_by(group, app.queues)],
     )
     systemd_unit.keep(

@@ -43,12 +43,12 @@ def test_forwards_to_the_app(node: LiveNode) -> None:
 
 @awaited
 def test_every_collector_is_a_healthy_backend(node: LiveNode) -> None:
-    found = _STATE.findall(_get(node, node.settings(Balancer).metrics_port, "/metrics"))
+    samples = _STATE.findall(_get(node, node.settings(Balancer).metrics_port, "/metrics"))
     settings = node.settings(Balancer)
     backends = ["collectors", "collectors_https"] if settings.certificate else ["collectors"]
     backends = backends if "collector" in settings.passes_to else []
     wanted = {(backend, peer.name): "1" for backend in backends for peer in node.serving_peers("collector")}
-    states = {(backend, name): state for backend, name, state in found}  # a team may have added backends
+    states = {(backend, name): state for backend, name, state in samples}  # a team may have added backends
     assert {server: states.get(server) for server in wanted} == wanted
 
 

@@ -68,7 +68,10 @@ def with_options(operators: Mapping[str, Sequence[str]], text: str) -> dict[str,
         options = re.findall(rf"(?m)^[ \t]*([^#\s].*?[ \t])?{pattern}(?!\S)", others)
         return [prefix + key for prefix in options or [""]]
 
-    return {name: [line for key in keys for line in lines_of(key)] for name, keys in operators.items()}
+    lines = {}
+    for name, keys in operators.items():
+        lines[name] = [line for key in keys for line in lines_of(key)]
+    return lines
 
 
 @operation()

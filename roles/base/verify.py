@@ -43,8 +43,8 @@ def test_all_host_names_resolve(host: Host, node: LiveNode) -> None:
         wanted[host.check_output("uname -n")] = node.address  # on EC2 the host name is not the node's name
     answers = _resolve(host, *wanted)
     assert len(answers) == len(wanted), f"unknown: {', '.join(name for name in wanted if not _resolve(host, name))}"
-    for (name, address), found in zip(wanted.items(), answers, strict=True):
-        assert address in found, f"{name} is {', '.join(sorted(found))}, not {address}"
+    for (name, address), resolved in zip(wanted.items(), answers, strict=True):
+        assert address in resolved, f"{name} is {', '.join(sorted(resolved))}, not {address}"
 
 
 def _resolve(host: Host, *names: str) -> list[set[str]]:
@@ -188,15 +188,15 @@ def test_exports_host_metrics(host: Host, node: LiveNode) -> None:
     settings = node.settings(BaseExporter)
     shown = read(host, f"http://{node.address}:{settings.port}/metrics")
     lines = shown.splitlines()
-    silent = [
-        name
-        for name in settings.collectors
-        if f'node_scrape_collector_success{{collector="{name}"}} 1' not in lines
+    silent = []
+    for name in settings.collectors:
+        has_succeeded = f'node_scrape_collector_success{{collector="{name}"}} 1' in lines
         # Earlier versions have not switched these on. The check for drift reports that.
-        and (name not in ("conntrack", "netstat", "systemd", "vmstat") or f'collector="{name}"' in shown)
+        is_still_off = name in ("conntrack", "netstat", "systemd", "vmstat") and f'collector="{name}"' not in shown
         # In Debian 13, `pressure` reports a failure if the kernel lacks the pressure of interrupts, but has the rest
-        and not any(line.startswith(f"node_{name}_") for line in lines)
-    ]
+        has_samples = any(line.startswith(f"node_{name}_") for line in lines)
+        if not (has_succeeded or is_still_off or has_samples):
+            silent.append(name)
     if silent == ["systemd"] and not host.file("/run/dbus/system_bus_socket").exists:
         raise Skipped("it has no D-Bus, so no alert notices a failed unit: install dbus")
     assert silent == []

@@ -19,13 +19,15 @@ class DeclaredUnit(NamedTuple):
 
 def declared_units(groups: Collection[str]) -> list[DeclaredUnit]:
     """Only a project's units page. Built-in ones that votes need at once have a port, whose silence pages."""
-    return [
-        DeclaredUnit(name, group, "page" if cls.needed_for_votes and not is_built_in(group) else "ticket")
-        for group, cls in settings_classes().items()
-        if group in groups
-        for name in sorted(set(map(unit_name, cls.services)))
-        if name != "ssh.service"  # a server's owner may start it by a socket
-    ]
+    units = []
+    for group, cls in settings_classes().items():
+        if group not in groups:
+            continue
+        pages = cls.needed_for_votes and not is_built_in(group)
+        names = set(map(unit_name, cls.services)) - {"ssh.service"}  # a server's owner may start it by a socket
+        for name in sorted(names):
+            units.append(DeclaredUnit(name, group, "page" if pages else "ticket"))
+    return units
 
 
 def name_pattern(declared: Iterable[DeclaredUnit]) -> str:

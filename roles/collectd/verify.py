@@ -43,14 +43,16 @@ def test_receives_metrics_from_every_host(host: Host, node: LiveNode, network: A
     names = _reachable_agents(node, network)
 
     def silent() -> list[str]:
-        found = {
-            (matched[2], matched[1])
-            for sample in _read_metrics(host, node)
-            if (matched := re.match(r'collectd_([a-z]+)_.*\{host="([^"]+)"', sample))
-        }
-        return [f"{name}: {plugin}" for name in names for plugin in REQUIRED_PLUGINS if (name, plugin) not in found]
+        received = set()
+        for sample in _read_metrics(host, node):
+            if match := re.match(r'collectd_([a-z]+)_.*\{host="([^"]+)"', sample):
+                plugin, name = match.groups()
+                received.add(f"{name}: {plugin}")
+        expected = [f"{name}: {plugin}" for name in names for plugin in REQUIRED_PLUGINS]
+        return [pair for pair in expected if pair not in received]
 
-    assert not (wrong := _remaining_problems(node, silent)), f"no metrics from {', '.join(wrong)}"
+    wrong = _remaining_problems(node, silent)
+    assert not wrong, f"no metrics from {', '.join(wrong)}"
 
 
 def test_drops_no_metrics(host: Host, node: LiveNode) -> None:
@@ -72,8 +74,8 @@ def test_prometheus_has_metrics_from_every_host(node: LiveNode, network: Any) ->
 
     def unknown() -> list[str]:
         with http_client.urlopen(url, timeout=scale_by_load(10)) as answer:
-            found = {each["metric"]["host"] for each in json.load(answer)["data"]["result"]}
-        return [name for name in names if name not in found]
+            scraped = {each["metric"]["host"] for each in json.load(answer)["data"]["result"]}
+        return [name for name in names if name not in scraped]
 
     assert not (wrong := _remaining_problems(node, unknown, 3 * settings.scrape_interval_s)), (
         f"no metrics from {', '.join(wrong)}"

@@ -8,7 +8,10 @@ from primetime.rolespec.alerts import UNLESS_UNBALANCED, Alert
 
 NAME = "VotesNotAccepted"
 # These are numbers in the window. A phone that repeats a bad request every few seconds stays below MIN_MISSED.
-MIN_COUNTED, MIN_REFUSED, MIN_MISSED, MIN_IN_A_BREAK = 5, 10, 25, 100
+MIN_COUNTED = 5
+MIN_REFUSED = 10
+MIN_MISSED = 25
+MIN_IN_A_BREAK = 100
 CHECKS = 10  # requests of `verify` and `show ready` that a collector of version 0.8.0 counts as refusals
 FAILURE = incidents.newest_failure("collector|balancer", "CollectorNotReady")
 
@@ -66,9 +69,9 @@ def failing_polls(missed: str, enough: object) -> str:
 
 def main_reason(counts: str, labels: Iterable[str]) -> tuple[str, str]:
     """A choice for `first_sentence`: the most frequent `reason` in these counts, and its host."""
-    words = "".join(f'{{{{ if eq .Labels.reason "{label}" }}}}{REASONS[label]}{{{{ end }}}}' for label in labels)
+    explanation = "".join(f'{{{{ if eq .Labels.reason "{label}" }}}}{REASONS[label]}{{{{ end }}}}' for label in labels)
     most = f"topk(1, ({counts}) and on (reason) topk(1, sum by (reason) ({counts}))) > 0"
-    return most, words + ", most often on {{ .Labels.node }}"
+    return most, explanation + ", most often on {{ .Labels.node }}"
 
 
 def show_and_polls(*candidates: str) -> str:

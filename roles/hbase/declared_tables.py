@@ -25,4 +25,6 @@ def missing_splits(starts: Sequence[bytes], splits: Sequence[bytes]) -> list[byt
     Regions that begin within one salt count once, since only one of them takes a show's writes.
     """
     salts = {start[:1] or b"\0" for start in starts}
-    return [key for key in splits if key not in starts] if 0 < len(salts) <= len(splits) else []
+    if not salts or len(salts) > len(splits):
+        return []
+    return [key for key in splits if key not in starts]

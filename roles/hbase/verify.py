@@ -81,10 +81,12 @@ def test_every_regionserver_is_live(node: LiveNode) -> None:
 def test_tables_have_the_declared_regions(node: LiveNode) -> None:
     """Each server must get some events. The further splits of a grown table may have to wait for a show's end."""
     warn_if_balancer_is_off(node)
-    there = {table: len(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
-    assert [table for table, regions in there.items() if not regions] == []
+    region_counts = {table: len(admin.regions(*gateway(node), table)) for table in tables(1, 1)}
+    assert [table for table, regions in region_counts.items() if not regions] == []
     least = min(SALTS, max(node.settings(Hbase).regions_per_server, len(node.peers("hbase_regionserver"))))
-    assert there["events"] >= least, f"events has {there['events']} of {least} regions: converge between shows"
+    assert region_counts["events"] >= least, (
+        f"events has {region_counts['events']} of {least} regions: converge between shows"
+    )
 
 
 @master
@@ -135,8 +137,8 @@ def test_is_registered_under_its_host_name(node: LiveNode) -> None:
 @thrift
 @awaited
 def test_lists_all_tables(node: LiveNode) -> None:
-    found = admin.tables(node.address, node.settings(HbaseThrift).port)
-    assert {"events", "deadletters", "ledger"} <= set(found)
+    existing = admin.tables(node.address, node.settings(HbaseThrift).port)
+    assert {"events", "deadletters", "ledger"} <= set(existing)
 
 
 @pytest.mark.daemon("hbase_master", "hbase_regionserver", "hbase_thrift")

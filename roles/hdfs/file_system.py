@@ -15,11 +15,11 @@ SERVICE = "primetime"  # the common name of two NameNodes
 
 def namenodes() -> list[this_host.Peer]:
     """Return the hosts of the NameNodes, one or two."""
-    found = this_host.peers("hdfs_namenode")
-    if len(found) not in (1, 2):
-        names = ", ".join(peer.name for peer in found) or "none"
+    peers = this_host.peers("hdfs_namenode")
+    if len(peers) not in (1, 2):
+        names = ", ".join(peer.name for peer in peers) or "none"
         raise UsageError(f"hdfs/namenode is on {names}", hint="give this role to one or two hosts of the topology")
-    return found
+    return peers
 
 
 def has_standby() -> bool:

@@ -64,11 +64,11 @@ def _describe_unreadable(reasons: dict[str, str]) -> str:
 
 def _describe_matches(names: dict[str, dict[str, Any]]) -> str:
     parts = []
-    for name, found in sorted(names.items()):
-        if found["files"]:
-            parts.append(f"{name} matches {plural(found['files'], 'log file')}")
+    for name, summary in sorted(names.items()):
+        if summary["files"]:
+            parts.append(f"{name} matches {plural(summary['files'], 'log file')}")
         else:
-            parts.append(f"{name} matches no log file yet: check its path {found['path']}")
+            parts.append(f"{name} matches no log file yet: check its path {summary['path']}")
     return "; ".join(parts)
 
 

@@ -67,5 +67,6 @@ def _public_endpoints(topology: Topology, declared: Declared) -> list[tuple[str,
 
 def fixed_endpoints(topology: Topology, group: str, setting: str) -> list[tuple[str, int]]:
     """A group's addresses and ports, of fixed hosts only, so that new members of scaling groups change nothing."""
-    port, fixed = value(group, setting, topology.settings), topology.in_group(group)
-    return [(peer.address, port) for peer in this_host.peers(group) if peer.name in {node.name for node in fixed}]
+    port = value(group, setting, topology.settings)
+    fixed_names = {node.name for node in topology.in_group(group)}
+    return [(peer.address, port) for peer in this_host.peers(group) if peer.name in fixed_names]

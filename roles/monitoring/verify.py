@@ -56,8 +56,8 @@ def _declared_targets(node: LiveNode) -> set[tuple[str, str]]:
 
 def _active_targets(node: LiveNode) -> list[dict[str, Any]]:
     """The targets with the label `node`, which a team's own ones may lack."""
-    found = _query(node, "targets", state="active")["activeTargets"]
-    return [each for each in found if "node" in each["labels"]]
+    targets = _query(node, "targets", state="active")["activeTargets"]
+    return [each for each in targets if "node" in each["labels"]]
 
 
 def test_scrape_targets_match_the_declaration(node: LiveNode) -> None:
@@ -65,8 +65,8 @@ def test_scrape_targets_match_the_declaration(node: LiveNode) -> None:
     declared = _declared_targets(node)
 
     def list_missing() -> list[str]:
-        found = {(each["labels"]["instance"], each["labels"]["node"]) for each in _active_targets(node)}
-        return sorted(f"{name} ({target})" for target, name in declared - found)
+        scraped = {(each["labels"]["instance"], each["labels"]["node"]) for each in _active_targets(node)}
+        return sorted(f"{name} ({target})" for target, name in declared - scraped)
 
     assert not (wrong := _remaining_problems(node, list_missing)), f"missing targets: {wrong}"
 

@@ -26,8 +26,8 @@ def _request(node: LiveNode, path: str, body: bytes | None = None, headers: dict
 
 def test_has_every_queue_of_the_app(host: Host, node: LiveNode) -> None:
     wanted = json.loads(host.file(DECLARED).content_string)["queues"]
-    there = json.loads(_request(node, "/", b"{}", LIST_QUEUES)).get("QueueUrls", [])
-    assert set(wanted) - {url.rpartition("/")[2] for url in there} == set()
+    queue_urls = json.loads(_request(node, "/", b"{}", LIST_QUEUES)).get("QueueUrls", [])
+    assert set(wanted) - {url.rpartition("/")[2] for url in queue_urls} == set()
 
 
 def test_has_every_bucket_of_the_app(host: Host, node: LiveNode) -> None:

@@ -49,6 +49,10 @@ def _daemon(settings: Nagios) -> None:
         nagios=settings,
     )
     checks = this_host.checks()
+    nodes = []
+    for peer in this_host.peers("base"):
+        first_check = next((check for check in checks if check["node"] == peer.name), None)
+        nodes.append((peer, first_check))
     objects = tested.template(
         tested.NAGIOS_OBJECTS,
         name="Write Nagios' checks",
@@ -57,10 +61,7 @@ def _daemon(settings: Nagios) -> None:
         mode="644",
         nagios=settings,
         account=USER,
-        nodes=[
-            (peer, next((each for each in checks if each["node"] == peer.name), None))
-            for peer in this_host.peers("base")
-        ],
+        nodes=nodes,
         checks=checks,
     )
     systemd_unit.keep(

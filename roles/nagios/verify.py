@@ -57,8 +57,8 @@ def _query(host: Host, node: LiveNode, query: str) -> Any:
 
 def _services(host: Host, node: LiveNode) -> dict[tuple[str, str], str]:
     """(node, check) → ok, warning, critical, unknown or pending."""
-    found = _query(host, node, "servicelist")["servicelist"]
-    return {(name, service): each["status"] for name, of in found.items() for service, each in of.items()}
+    services = _query(host, node, "servicelist")["servicelist"]
+    return {(name, service): each["status"] for name, of_host in services.items() for service, each in of_host.items()}
 
 
 def test_the_configuration_is_valid(host: Host) -> None:
@@ -96,8 +96,8 @@ def test_listening_services_are_reported_as_ok(host: Host, node: LiveNode, netwo
             if shown.get((name, service)) != "ok"
         ]
 
-    left = wait_while(wrong, settings.interval_s + settings.timeout_s)
-    assert not left, "; ".join(left)
+    problems = wait_while(wrong, settings.interval_s + settings.timeout_s)
+    assert not problems, "; ".join(problems)
 
 
 def test_refuses_access_without_the_password(host: Host, node: LiveNode) -> None:
@@ -138,11 +138,11 @@ def test_stores_passwords_as_hashes_only(host: Host, node: LiveNode) -> None:
 
 
 def test_nagios_and_its_web_server_run_as_their_own_users(host: Host) -> None:
-    found = {}
+    users = {}
     for service in ("primetime-nagios", "primetime-nagios-web"):
         pid = host.check_output("systemctl show -P MainPID %s", service)
-        found[service] = set(host.check_output("ps -o user:32= -p %s --ppid %s", pid, pid).split())
-    assert found == {"primetime-nagios": {"nagios"}, "primetime-nagios-web": {"nagios-web"}}
+        users[service] = set(host.check_output("ps -o user:32= -p %s --ppid %s", pid, pid).split())
+    assert users == {"primetime-nagios": {"nagios"}, "primetime-nagios-web": {"nagios-web"}}
 
 
 def test_the_web_server_s_configuration_is_valid(host: Host) -> None:

@@ -108,7 +108,7 @@ def test_refuses_commands_without_a_login(node: LiveNode) -> None:
     once = Retry(NoBackoff(), 0)  # the library would treat a refusal as a broken connection, and retry
     at: dict[str, Any] = {"host": node.address, "port": node.settings(Redis).port}
     with closing(routed(redis.Redis(**at, retry=once, socket_timeout=scale_by_load(RESPONSE_TIMEOUT_S)))) as stranger:
-        answered = [words for words in ANONYMOUS_COMMANDS if not _is_refused(stranger, *words)]
+        answered = [command for command in ANONYMOUS_COMMANDS if not _is_refused(stranger, *command)]
     assert answered == []
 
 
@@ -120,19 +120,19 @@ def test_the_default_user_is_disabled(node: LiveNode) -> None:
 def test_each_user_can_run_its_commands(node: LiveNode) -> None:
     for user, commands in ALLOWED.items():
         with _connect_as(node, user) as client:
-            for words in commands:
+            for command in commands:
                 with suppress(redis.exceptions.NoScriptError):  # the command is allowed, but the script does not exist
-                    client.execute_command(*words)
+                    client.execute_command(*command)
 
 
 def test_no_user_can_run_forbidden_commands(node: LiveNode) -> None:
+    permitted = []
     with _connect_as(node, "controller") as controller:
-        permitted = [
-            f"{user}: {' '.join(words)}"
-            for user, commands in FORBIDDEN.items()
-            for words in commands
-            if "no permissions" not in str(controller.acl_dryrun(user, *words))
-        ]
+        for user, commands in FORBIDDEN.items():
+            for command in commands:
+                answer = controller.acl_dryrun(user, *command)
+                if "no permissions" not in str(answer):
+                    permitted.append(f"{user}: {' '.join(command)}")
     assert permitted == []
 
 

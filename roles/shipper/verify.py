@@ -20,9 +20,9 @@ def _main_pid(host: Host) -> str:
 
 
 def _status(host: Host) -> dict[str, Any]:
-    found = json.loads(host.check_output("cat /run/primetime-shipper/status.json"))
-    assert isinstance(found, dict)
-    return found
+    status = json.loads(host.check_output("cat /run/primetime-shipper/status.json"))
+    assert isinstance(status, dict)
+    return status
 
 
 def _flows(node: LiveNode) -> list[str]:

@@ -100,12 +100,12 @@ def _is_joining(with_data: list[str]) -> bool:
 
 def _members_with_data() -> list[str]:
     """Return the members that have data, or may have some because they do not answer. Empty during a self-converge."""
-    found = []
+    with_data = []
     for member in this_host.peers("zookeeper"):
         with suppress(KeyError):
             if this_host.asked(member, FIND_DATA) != "":
-                found.append(member.name)
-    return found
+                with_data.append(member.name)
+    return with_data
 
 
 @deploy("ZooKeeper exporter")

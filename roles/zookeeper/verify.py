@@ -23,8 +23,8 @@ with socket.create_connection((sys.argv[1], int(sys.argv[2])), float(sys.argv[4]
 def send_command(host: Host, node: LiveNode, word: str) -> str:
     """The answer to a four-letter command, sent from the host, since the port is closed to the control machine."""
     port = node.settings(Zookeeper).client_port
-    words = (node.address, str(port), word, str(scale_by_load(5)))
-    return str(host.check_output("python3 -c %s %s %s %s %s", QUERY, *words))
+    arguments = (node.address, str(port), word, str(scale_by_load(5)))
+    return str(host.check_output("python3 -c %s %s %s %s %s", QUERY, *arguments))
 
 
 def test_answers_ruok(host: Host, node: LiveNode) -> None:
