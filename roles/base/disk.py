@@ -9,6 +9,7 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import apt, files, systemd
 
 from primetime.converge.restart import UNITS, is_active, reapply, reload_due, restart_due
+from primetime.core.paths import program_beside
 from primetime.core.unit_files import unit_name
 from primetime.rolespec.settings import data_dirs, settings_classes
 from roles.base.new_volume import format_if_new, install_device_module
@@ -17,6 +18,7 @@ SERVICE = "primetime-disk"
 PROGRAM = "/opt/primetime/bin/data-disk"
 MOUNT_POINT = "/srv/primetime-disk"  # where PROGRAM mounts the disk
 DISK_PACKAGES = ("e2fsprogs",)
+_LOST_MOUNTS = program_beside(__file__, "lost_mounts.sh")
 
 
 def mount_data_disk(volume: str, gb: int) -> None:
@@ -72,8 +74,5 @@ def units_after_disk(groups: Collection[str]) -> list[str]:
 
 def _has_lost_a_mount() -> bool:
     """Whether the disk or one of its folders is unmounted. One that moves there at the next boot does not count."""
-    command = (
-        f"mountpoint -q {MOUNT_POINT} || echo {MOUNT_POINT}; for folder in {shlex.join(data_dirs(host.groups))}; do "
-        f'test ! -d "{MOUNT_POINT}/$(echo "${{folder#/}}" | tr / -)" || mountpoint -q "$folder" || echo "$folder"; done'
-    )
+    command = shlex.join(["sh", "-c", _LOST_MOUNTS, "lost_mounts", MOUNT_POINT, *data_dirs(host.groups)])
     return bool(host.get_fact(Command, command=command))

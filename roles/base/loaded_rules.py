@@ -3,16 +3,11 @@
 import re
 import shlex
 
+from primetime.core.paths import program_beside
+
 RULES = "/etc/primetime/base/firewall.nft"
 _SEPARATOR = "-- primetime --"
-_LIST = "nft -s list table inet primetime; nft -s list table inet primetime_users"
-# Prints the kernel's rules, the file's rules, and the users that the file allows. To get the file's rules in the same
-# form, it loads them into a network namespace that ends with the command.
-COMMAND = (
-    f"{{ {_LIST}; echo {_SEPARATOR}; unshare --net sh -c {shlex.quote(f'nft -f {RULES}; {_LIST}')}; echo {_SEPARATOR}; "
-    f"sed -n 's/^# allow //p' {RULES} | while read -r user port; do echo $(id -u $user) . $port; done; "
-    "} 2>/dev/null || true"
-)
+COMMAND = shlex.join(["sh", "-c", program_beside(__file__, "loaded_rules.sh"), "loaded_rules", RULES, _SEPARATOR])
 NOT_LOADED = "the firewall is not loaded"
 _ELEMENTS = re.compile(r"\s*elements = \{([^}]*)\}")
 
@@ -27,7 +22,8 @@ def difference(output: str) -> str | None:
         return NOT_LOADED
     if not declared:
         return None
-    if (rules := _ELEMENTS.sub("", loaded)) != declared:
+    rules = _ELEMENTS.sub("", loaded)
+    if rules != declared:
         lines = sorted({*map(str.strip, rules.splitlines())} ^ {*map(str.strip, declared.splitlines())})
         return f"different rules: {'; '.join(filter(None, lines)) or 'only their order'}"
     users = {user.strip() for elements in _ELEMENTS.findall(loaded) for user in elements.split(",")}

@@ -12,6 +12,7 @@ from pyinfra.facts.server import Command
 
 from primetime.converge.guest import new_login
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, BEGIN, with_block
@@ -21,17 +22,9 @@ from roles.base import guest
 
 DISABLED_PREFIX = "# off while the topology has operators: "
 TRIAL = "primetime_keys_trial"  # the timer that restores the earlier keys
-TRIAL_S, MAX_TRIAL_S = 30, 120  # longer if the control machine is busy
-# Sets $file for the account in $user, and $new and $old beside it.
-_FILES = f"""file=$(getent passwd "$user" | cut -d: -f6)/{AUTHORIZED_KEYS}
-test ! -L "$file" || file=$(readlink -f "$file"); new=$file.primetime-new; old=$file.primetime-old"""
-_WRITE = """umask 077; test -d "${{file%/*}}" || install -d -m 700 -o "$user" -g "$(id -g "$user")" "${{file%/*}}"
-if test -e "$file"; then cp -p "$file" "$new"; else install -m 600 -o "$user" -g "$(id -g "$user")" /dev/null "$new"; fi
-echo {content} | base64 -d >"$new"; sync "$new"; mv "$new" "$file"
-"""
-_SCHEDULE_ROLLBACK = f"""systemctl stop {TRIAL}.timer 2>/dev/null || true; test -e "$old" || cp -p "$file" "$old"
-systemd-run -q --collect --unit {TRIAL} --on-active={{within_s}} --timer-property=AccuracySec=1s mv "$old" "$file"
-"""
+TRIAL_S = 30  # longer if the control machine is busy
+MAX_TRIAL_S = 120
+_KEYS_FILE = program_beside(__file__, "keys_file.sh")
 
 
 def keep_keys() -> None:
@@ -93,11 +86,11 @@ def authorize(
             f"{host.name}: sshd does not read {AUTHORIZED_KEYS}, so operators has no effect",
             hint="add it to AuthorizedKeysFile, or remove operators",
         )
-    write = _WRITE.format(content=shlex.quote(base64.b64encode(after.encode()).decode()))
+    content = base64.b64encode(after.encode()).decode()
     if keys_in(before) - keys_in(after) and host.data.ssh_config:  # a new instance has no login; `up` has checked
-        yield FunctionCommand(_write_with_rollback, (user, write), {})
+        yield FunctionCommand(_write_with_rollback, (user, content), {})
     else:
-        yield StringCommand(_script(user, write))
+        yield StringCommand(_command(user, "write", content))
 
 
 @operation()
@@ -117,17 +110,14 @@ def _run(command: str) -> str:
     return str(host.get_fact(Command, command=command) or "")
 
 
-def _write_with_rollback(user: str, write: str) -> None:
+def _write_with_rollback(user: str, content: str) -> None:
     within_s = round(min(scale_by_load(TRIAL_S), MAX_TRIAL_S))
-    is_written, output = host.run_shell_command(
-        StringCommand(_script(user, _SCHEDULE_ROLLBACK.format(within_s=within_s) + write))
-    )
+    is_written, output = host.run_shell_command(StringCommand(_command(user, "try", content, str(within_s))))
     if not is_written:
         raise PrimetimeError(f"the keys cannot be written: {' '.join(output.stderr_lines[:2])}")
-    problem = new_login(host, _script(user, 'rm "$old"'), within_s)  # this also fails if the timer had to open the way
+    problem = new_login(host, _command(user, "confirm"), within_s)  # this also fails if the timer had to open the way
     with suppress(OSError):  # then the timer does it
-        restore = f'test ! -e "$old" || mv "$old" "$file"; systemctl stop {TRIAL}.timer 2>/dev/null || true'
-        host.run_shell_command(StringCommand(_script(user, restore)))
+        host.run_shell_command(StringCommand(_command(user, "finish")))
     if problem:
         raise PrimetimeError(
             f"your new login failed with the new keys ({problem}), so the earlier ones stay",
@@ -136,10 +126,13 @@ def _write_with_rollback(user: str, write: str) -> None:
 
 
 def _read_keys_file(user: str) -> str:
-    files = _FILES if guest.is_guest() else f"file=/root/{AUTHORIZED_KEYS}"
-    read = f'user={shlex.quote(user)}; {files}; test ! -e "$file" || cat "$file" && echo .'  # the dot keeps line ends
+    if guest.is_guest():
+        read = _command(user, "read")
+    else:
+        file = f"/root/{AUTHORIZED_KEYS}"
+        read = f"test ! -e {file} || cat {file} && echo ."  # the dot keeps line ends
     return str(host.get_fact(Command, command=read)).removesuffix(".")
 
 
-def _script(user: str, commands: str) -> str:
-    return shlex.join(["sh", "-ec", f"user={shlex.quote(user)}; {_FILES}\n{commands}"])
+def _command(user: str, action: str, *arguments: str) -> str:
+    return shlex.join(["sh", "-c", _KEYS_FILE, "keys_file", user, AUTHORIZED_KEYS, TRIAL, action, *arguments])

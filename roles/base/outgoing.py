@@ -1,12 +1,14 @@
 """The firewall's rules for places outside the cluster: apt's sources, alert receivers, and other declared services."""
 
 import re
+import shlex
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from ipaddress import IPv4Address
 from typing import Any
 from urllib.parse import urlsplit
 
+from primetime.core.paths import program_beside
 from primetime.inventory import phones
 from primetime.inventory.firewall import ANY
 from primetime.rolespec.incidents import PUBLIC
@@ -16,13 +18,7 @@ from primetime.topology.app import App
 from primetime.topology.secrets.value import Value
 from roles.monitoring.settings import Monitoring
 
-# Prints the sources and proxies of apt that name a port, without their logins. apt's own tools take ten times as long.
-APT_URLS = (
-    "{ grep -i _proxy= /etc/environment; cd /etc/apt && "
-    "grep -h :// sources.list sources.list.d/*.list sources.list.d/*.sources mirror*.* mirrors/* apt.conf apt.conf.d/*"
-    "; } 2>/dev/null | sed -E 's,(^|\\s)(#|//).*,,; s,://[^/[:space:]]*@,://,g' | "
-    "grep -oE '\\w+://[^/[:space:]]+:[0-9]+' || true"
-)
+APT_URLS = shlex.join(["sh", "-c", program_beside(__file__, "apt_urls.sh")])
 _PORTS = {"http": 80, "https": 443, "ssh": 22, "git": 9418}
 _USERS_OF_AWS = ("backup", "stream", "shipper_kinesis", "collector_renewer")
 _ANY_HTTPS = "https://service"

@@ -7,6 +7,7 @@ import pytest
 
 from primetime.core.deletion import OUR_FOLDERS
 from primetime.core.distributions import CONVERGED_FOR, DISTRIBUTIONS, READ_RELEASE, title
+from primetime.core.paths import program_beside
 from primetime.drivers.ssh import revoked_keys
 from primetime.drivers.ssh.on_server import AUTHORIZED_KEYS, CHRONY
 from primetime.drivers.ssh.packaged_services import has_java
@@ -26,8 +27,7 @@ MAX_CLOCK_OFFSET_S = 1.0  # HBase refuses a RegionServer that is 30 s off
 SYSTEM_FOLDERS = ("/usr", "/tmp", "/var/lib", "/var/cache", "/var/log")
 DHCP_CLIENTS = {("udp", 68), ("udp", 546)}  # for IPv4 and IPv6
 ORDINARY_USER = "nobody"
-# Tries each ADDRESS/PORT at once, and prints those that are open.
-_CONNECT = """for to; do timeout 3 bash -c ': <>/dev/tcp/$0 && echo $0' "$to" 2>/dev/null & done; wait"""
+_CONNECT = program_beside(__file__, "open_ports.sh")
 
 
 def test_it_is_converged_for_its_release(host: Host) -> None:

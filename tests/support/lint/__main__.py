@@ -42,7 +42,7 @@ def _find_mistakes(scratch: Path) -> str:
 def list_plain_files() -> list[Path]:
     """The programs that are no templates of Jinja."""
     files = {*scripts(("",)), *host_programs.find_for_oldest_python()}
-    for folder in (*FOLDERS, "roles"):
+    for folder in FOLDERS:
         files.update((REPO / folder).rglob("*.sh"))
     for folder in ("primetime", "roles", "templates"):
         files.update((REPO / folder).rglob("*.lua"))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from primetime.core.paths import REPO
 
-FOLDERS = (".ci", "bench", "bin", "primetime", "templates", "vagrant", "vm")
+FOLDERS = (".ci", "bench", "bin", "primetime", "roles", "templates", "vagrant", "vm")
 PIPELINE = REPO / "primetime/project/scaffolds/ci/run.txt"
 _RUN_OTHERS = ("chroot", "env", "nice", "nohup", "sudo", "timeout", "xargs")  # later options are another tool's
 _START = r"(?:^|[|;&(){!`]|-e?c ['\"]|trap ['\"]|\b(?:if|elif|then|else|do|while|until|exec|as_root|xargs|\w+=\S*) )"
