@@ -48,7 +48,7 @@ def check_python(programs: Sequence[Path]) -> str:
 def check_types(programs: Sequence[Path]) -> str:
     """Checks against the library of the oldest Python. Plain mypy is what demands annotations."""
     options = [f"--python-version={OLDEST_PYTHON}", "--follow-imports=silent", "--pretty"]
-    options += ["--allow-untyped-defs", "--allow-untyped-calls"]
+    options += ["--allow-untyped-defs", "--allow-untyped-calls", "--disable-error-code=var-annotated"]
     return _run([sys.executable, "-m", "mypy", *options], programs)
 
 
