@@ -114,7 +114,7 @@ def examine(
 
 def _units_of(node: NodeSpec) -> dict[str, str]:
     """Unit → its group. ssh is left out: it answers, and a server's owner may start it by a socket."""
-    units = {}
+    units: dict[str, str] = {}
     for group, cls in settings_classes().items():
         if group in node.groups:
             units |= {unit: group for unit in cls.services if unit != "ssh"}
