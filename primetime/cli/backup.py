@@ -95,7 +95,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _print(result: snapshot.Result, seconds: float, console: Console) -> None:
-    taken, backup = result.taken, result.taken.backup
+    taken = result.taken
+    backup = result.taken.backup
     for piece in taken.repaired:
         console.print(f"{piece} was damaged, so its data was read from the store again")
     for warning in taken.warnings:
@@ -124,7 +125,8 @@ def _print_list(backups: dict[str, manifest.Backup | None], locked: list[str], c
 
 
 def _print_check(checked: backup.BackupCheck, repair: str, console: Console) -> int:
-    damaged, verdict = checked.damaged, checked.verdict
+    damaged = checked.damaged
+    verdict = checked.verdict
     for name, files in damaged.items():
         state = f"damaged: {', '.join(files)}" if files else "whole"
         console.print(f"{name}: {LOCKED if name in checked.locked else state}")

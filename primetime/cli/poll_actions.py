@@ -71,7 +71,8 @@ def _print_order(
 
 def _require_show_and_poll(topology: Topology, arguments: argparse.Namespace) -> None:
     """UsageError with the whole command if a name is missing, or if the two are swapped."""
-    first, second = arguments.show, arguments.poll
+    first = arguments.show
+    second = arguments.poll
     is_show = series.declared_show(topology, first)
     if second is None and is_show:
         problem, names = (
@@ -79,9 +80,11 @@ def _require_show_and_poll(topology: Topology, arguments: argparse.Namespace) ->
             (first, next(iter(topology.polls)) if len(topology.polls) == 1 else "POLL"),
         )
     elif second is None:
-        problem, names = "the show is missing", (_likely_show(topology), first if spec_of(topology, first) else "POLL")
+        problem = "the show is missing"
+        names = (_likely_show(topology), first if spec_of(topology, first) else "POLL")
     elif not is_show and spec_of(topology, first) and series.declared_show(topology, second):
-        problem, names = "the show comes before the poll", (second, first)
+        problem = "the show comes before the poll"
+        names = (second, first)
     else:
         return
     known = f", with one of {', '.join(topology.polls)}" if names[1] == "POLL" and topology.polls else ""
@@ -102,7 +105,8 @@ def _print_result(
 ) -> None:
     _print_votes(standing, control.zone, console)
     _print_clocks(standing.clocks, console)
-    page, poll = None, standing.poll
+    page = None
+    poll = standing.poll
     which = occasion(topology, poll, with_round=bool(arguments.round))
     _print_conditions(poll, control.zone, console)
     if standing.unverified_could_decide:
@@ -127,7 +131,8 @@ def _print_result(
 
 
 def _print_votes(standing: Standing, zone: tzinfo | None, console: Console) -> None:
-    spec, tally = standing.poll.spec, standing.tally
+    spec = standing.poll.spec
+    tally = standing.tally
     total = sum(tally.votes.values())
     width = max(len("votes"), len(f"{total:,}"))
     rows = [
@@ -162,7 +167,8 @@ def _print_clocks(off_ms: dict[str, int], console: Console) -> None:
 
 
 def _outcome(standing: Standing) -> str:
-    leaders, votes = standing.tally.leaders, standing.tally.votes
+    leaders = standing.tally.leaders
+    votes = standing.tally.votes
     if not leaders:
         return "no valid vote"
     names = " and ".join(_choice_text(standing.poll, choice) for choice in leaders)

@@ -72,7 +72,8 @@ def print_checks(console: Console, report: VerifyReport) -> None:
         )
     for note in report.notes:
         console.print(f"note: {note}")
-    failed, skipped = len(report.failed) + len(report.following), len(report.skipped)
+    failed = len(report.failed) + len(report.following)
+    skipped = len(report.skipped)
     summary = f"{plural(report.checked - failed - skipped, 'check')} passed"
     if failed:
         summary += f", {failed} failed"

@@ -181,7 +181,8 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
-    topology, since = load(arguments.topology), arguments.since or datetime.now(UTC)
+    topology = load(arguments.topology)
+    since = arguments.since or datetime.now(UTC)
     until = show_calendar.end_of_period(since, arguments.days)
     if topology.timed and not (topology.scaling_collectors or arguments.measured):
         shows = show_calendar.list_dates(topology, since, arguments.days)
@@ -251,7 +252,8 @@ def _report(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.shows.report.page import verdict
     from primetime.workflows.show_report import write_report
 
-    topology, show = load(arguments.topology), arguments.show
+    topology = load(arguments.topology)
+    show = arguments.show
     evening, path = write_report(topology, show, since=arguments.since, until=arguments.until, output=arguments.output)
     summary = verdict(evening)
     console.print(f"{summary.headline}: {summary.sentence}")
@@ -314,7 +316,8 @@ def _capacity(arguments: argparse.Namespace, console: Console) -> int:
     console.print(f"\n{viewers}")
     if viewers.is_short:
         console.print(f"warning: the steps above ignore open connections: add --phones {viewers.phones}")
-    needs, each = crowds.compare(crowd, sizing), int(figures["connections_each"].value)
+    needs = crowds.compare(crowd, sizing)
+    each = int(figures["connections_each"].value)
     console.print("\n".join(needs.text_lines()))
     reserve = ", and include a reserve for the loss of a zone" if crowd.zones > 1 else ""
     console.print(f"these numbers assume a certificate with a key of {CHEAPEST_KEY}{reserve}")

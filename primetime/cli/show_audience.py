@@ -82,7 +82,8 @@ def _print_shares(console: Console, heading: str, shares: Mapping[str, tuple[int
 
 def _row(part: PartAudience) -> tuple[str, ...]:
     """A table row. The last part may have no end, and then no rate per minute."""
-    begins, viewers = clock(part.from_ms), "" if part.viewers is None else f"{part.viewers:,}"
+    begins = clock(part.from_ms)
+    viewers = "" if part.viewers is None else f"{part.viewers:,}"
     if part.to_ms == MAX_POS_MS:
         return f"{begins}-", f"{part.events:,}", "", viewers, part.part
     return f"{begins}-{clock(part.to_ms)}", f"{part.events:,}", f"{part.a_minute:,.0f}", viewers, part.part

@@ -32,9 +32,9 @@ def variables() -> dict[str, str]:
     units = [unit for group, unit in _UNITS.items() if group in host.groups and _depends_on_variables(group)]
     if list(entries) != [aws_endpoints.SHELL] or not units:
         return wanted
-    if found := wanted or _installed(units):
-        _warn(found, "your shell" if wanted else "the shell of an earlier converge")
-    return found
+    if endpoints := wanted or _installed(units):
+        _warn(endpoints, "your shell" if wanted else "the shell of an earlier converge")
+    return endpoints
 
 
 def _depends_on_variables(group: str) -> bool:

@@ -50,8 +50,8 @@ class ServerSafetyNet:
 
 def new_login(host: Host, line: str, connect_s: int | None = None) -> str:
     """Run a command line in a new ssh connection. Returns the reason if that fails."""
-    words = ssh.new_login_command(host.data.ssh_config, str(host.name), line, connect_s)
-    done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True)
+    argv = ssh.new_login_command(host.data.ssh_config, str(host.name), line, connect_s)
+    done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True)
     return (reason(done.stderr.decode(errors="replace")) or f"exit code {done.returncode}") if done.returncode else ""
 
 

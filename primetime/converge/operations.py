@@ -65,14 +65,14 @@ def system_user(user: str, home: str = "/nonexistent", groups: Sequence[str] = (
 
     pyinfra's server.user reads all users, groups and keys of the host, which takes 0.2 s of CPU.
     """
-    found = str(host.get_fact(Command, command=f"id -Gn {user} 2>/dev/null || true") or "").split()
-    if not found:
+    present_groups = str(host.get_fact(Command, command=f"id -Gn {user} 2>/dev/null || true") or "").split()
+    if not present_groups:
         more = ["--groups", ",".join(groups)] if groups else []
         yield StringCommand(
             "useradd", "--system", "--user-group", "--shell", "/usr/sbin/nologin", "-d", home, *more, user
         )
         return
-    missing = [group for group in groups if group not in found]
+    missing = [group for group in groups if group not in present_groups]
     if missing:
         yield StringCommand("usermod", "--append", "--groups", ",".join(missing), user)
     else:
@@ -143,7 +143,8 @@ def unpack_tar(tar: str, into: str) -> Generator[StringCommand | FileUploadComma
     if host.get_fact(Directory, path=into):
         host.noop(f"{into} exists")
         return
-    uploaded, staging = f"{into}.tar", f"{into}.new"
+    uploaded = f"{into}.tar"
+    staging = f"{into}.new"
     yield StringCommand("mkdir", "-p", str(Path(into).parent))
     yield FileUploadCommand(tar, uploaded, remote_temp_filename=uploaded)
     yield StringCommand("rm", "-rf", staging, "&&", "mkdir", staging, "&&", "tar", "-xf", uploaded, "-C", staging)
@@ -174,8 +175,8 @@ def begin_service(unit: str) -> Generator[StringCommand]:
 
     An enabled service is left to the operation that keeps it running.
     """
-    found = state_of(unit)
-    if found.get("ActiveState") == "active" or found.get("UnitFileState") == "enabled":
+    properties = state_of(unit)
+    if properties.get("ActiveState") == "active" or properties.get("UnitFileState") == "enabled":
         host.noop(f"{unit} is running or enabled")
         return
     yield StringCommand("systemctl", "start", "--no-block", "--job-mode=ignore-dependencies", unit)
@@ -214,11 +215,12 @@ def secret_file(
     """
     masked_secrets.refuse_in(content.text)
     text = content.text if content.text.endswith("\n") else f"{content.text}\n"
-    place, new = shlex.quote(dest), shlex.quote(f"{dest}.new")
+    place = shlex.quote(dest)
+    new = shlex.quote(f"{dest}.new")
     wanted = f"{user} {group} {mode} {hashlib.sha256(text.encode()).hexdigest()}"
     inspect = f"stat -c '%U %G %a' {place} 2>/dev/null && sha256sum <{place} | cut -c1-64"
-    found = str(host.get_fact(Command, command=f"{inspect} || true") or "").split()
-    if found == wanted.split():
+    present = str(host.get_fact(Command, command=f"{inspect} || true") or "").split()
+    if present == wanted.split():
         host.noop(f"{dest} is up to date")
         return
     yield StringCommand("mkdir", "-p", shlex.quote(str(Path(dest).parent)))
@@ -231,14 +233,14 @@ def secret_file(
 @operation()
 def note_version(dest: str) -> Generator[StringCommand]:
     """Write primetime's version to a file. Raises PrimetimeError, before any change, if the host has a newer one."""
-    found = str(host.get_fact(Command, command=f"cat {dest} 2>/dev/null || true") or "").strip()
-    if version.is_newer(found):
+    on_host = str(host.get_fact(Command, command=f"cat {dest} 2>/dev/null || true") or "").strip()
+    if version.is_newer(on_host):
         raise PrimetimeError(
-            f"{host.name} was converged by primetime {found}, which is newer than this version, {version.VERSION}",
+            f"{host.name} was converged by primetime {on_host}, which is newer than this version, {version.VERSION}",
             hint="install the newer version first",
         )
-    if found == version.VERSION:
-        host.noop(f"{dest} contains {found}")
+    if on_host == version.VERSION:
+        host.noop(f"{dest} contains {on_host}")
         return
     yield StringCommand(f"mkdir -p {Path(dest).parent} && echo {version.VERSION} >{dest}")
 

@@ -30,6 +30,7 @@ def install(user: str, folder: str) -> dict[str, str]:
     """Write the proxy for a service of primetime, and return its unit's variables. A change needs no restart."""
     if not (proxy := declared()):
         return {}
-    file, content = f"{folder}/proxy.json", Value(SECRET, json.dumps(asdict(proxy)))
+    file = f"{folder}/proxy.json"
+    content = Value(SECRET, json.dumps(asdict(proxy)))
     secret_file(name=f"Write the HTTP proxy for {user}", content=content, dest=file, user=user, group=user, mode="400")
     return {VARIABLE: file}

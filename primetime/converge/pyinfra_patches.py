@@ -229,7 +229,8 @@ def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:
 
     def reading(state: State, host: Host, *args: Any, **kwargs: Any) -> Any:
         connector: Any = host.connector
-        before, connector.reading = getattr(connector, "reading", False), True
+        before = getattr(connector, "reading", False)
+        connector.reading = True
         try:
             return get_fact(state, host, *args, **kwargs)
         finally:
@@ -269,7 +270,8 @@ def pretend_done(meta: OperationMeta, changed: Callable[[], bool], name: str = "
 
     Give the `name` of an operation that may run, so that its output raises NotRunYet. Otherwise it is empty.
     """
-    meta._success, meta._commands = True, _PredictedCommands(changed)
+    meta._success = True
+    meta._commands = _PredictedCommands(changed)
     meta._combined_output = _UnknownOutput(name) if name else CommandOutput([])
 
 
@@ -301,7 +303,8 @@ def is_idempotent(data: StateOperationHostData) -> bool:
 def switched_off(data: StateOperationHostData, names: Iterable[str]) -> Iterator[bool]:
     """Set these keyword arguments of an operation to False for a while. Yields whether any of them was on."""
     call = _closure(data)
-    given, parameters = dict(call["kwargs"]), list(_signature(call["func"]).parameters.values())[len(call["args"]) :]
+    given = dict(call["kwargs"])
+    parameters = list(_signature(call["func"]).parameters.values())[len(call["args"]) :]
     on = [each.name for each in parameters if each.name in names and given.get(each.name, each.default)]
     call["kwargs"].update(dict.fromkeys(on, False))
     try:

@@ -44,7 +44,9 @@ def install(
     `secrets` maps file names to values. The host needs Python, and a group that gets the artifact `jobs`.
     `afterwards` is a command line of systemd, which runs as root after each successful run, and may fail.
     """
-    unit, folder, tar = f"primetime-{name}", folder_of(name), this_host.artifacts("jobs")
+    unit = f"primetime-{name}"
+    folder = folder_of(name)
+    tar = this_host.artifacts("jobs")
     bundle = f"/opt/primetime/{Path(tar).stem}"
     unpack_tar(name=f"Unpack the programs of the {name} job", tar=tar, into=bundle)
     system_user(name=f"Create the user of the {name} job", user=unit)

@@ -263,9 +263,9 @@ def artifacts(kind: str) -> str:
 
 def app() -> App:
     """The application that the topology declares."""
-    found = app_if_any()
-    assert found
-    return found
+    declared = app_if_any()
+    assert declared
+    return declared
 
 
 def app_if_any() -> App | None:

@@ -42,7 +42,9 @@ def own(dest: str, user: str, names: Sequence[str], days: int) -> Generator[Stri
 
     The key is created here and passed by standard input, as in `secret_file`.
     """
-    place, new, signer = shlex.quote(dest), shlex.quote(f"{dest}.new"), own_authority.authority()
+    place = shlex.quote(dest)
+    new = shlex.quote(f"{dest}.new")
+    signer = own_authority.authority()
     inspect = f"stat -c '%U %a' {place} 2>/dev/null && sed '/^-----END CERT/q' {place} || true"
     owner, _, certificate = str(host.get_fact(Command, command=inspect) or "").partition("\n")
     if owner == f"{user} 400" and signer.has_issued(certificate, names):

@@ -11,13 +11,13 @@ from primetime.rolespec.settings import from_data, settings_classes
 
 def for_service(data: Any, ports: Collection[int], outgoing: bool, cluster_network: str) -> list[str]:
     """The networks outside the cluster's that may reach these ports, and with `outgoing` those of all `out` rules."""
-    found = set()
+    networks = set()
     for rule in _rules(data):
         applies = rule.port in ports if rule.direction == "in" else outgoing
         network = IPv4Network(rule.network, strict=False)
         if applies and not network.subnet_of(IPv4Network(cluster_network, strict=False)):
-            found.add(network)
-    return [str(network) for network in sorted(found)]
+            networks.add(network)
+    return [str(network) for network in sorted(networks)]
 
 
 def includes(data: Any, address: str) -> bool:

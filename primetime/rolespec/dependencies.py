@@ -55,14 +55,15 @@ def needing(failed: str, parts: Iterable[str]) -> set[str]:
 
     A part is a service, or a step after all services of a role have started (`hbase_tables`).
     """
-    every, found = list(parts), set[str]()
+    every = list(parts)
+    dependants = set[str]()
     waiting = [failed]
     while waiting:
         gone = waiting.pop()
-        more = {part for part in every if part not in found | {failed} and _needs_directly(part, gone)}
-        found |= more
+        more = {part for part in every if part not in dependants | {failed} and _needs_directly(part, gone)}
+        dependants |= more
         waiting += sorted(more)
-    return found
+    return dependants
 
 
 def _needs_directly(part: str, other: str) -> bool:

@@ -72,7 +72,8 @@ def resolve(hosts: Iterable[Groups], overridden: Collection[str] = ()) -> FileSe
     """The values for these hosts, without the settings that the topology has `overridden`."""
     own_files = {groups: _sources(groups) for groups in hosts}
     resolved: dict[Groups, Sources] = {groups: {} for groups in own_files}
-    cluster, notes = Sources(), list[str]()
+    cluster = Sources()
+    notes = list[str]()
     for key, owner in _given_settings(own_files, overridden):
         given = {groups: sources.get(key, "") for groups, sources in own_files.items()}
         is_wide = not _is_of_project(owner) and needs_one_value(key, any(map(_is_of_group, given.values())))

@@ -105,7 +105,8 @@ def _run(path: Path) -> dict[str, Any]:
         module = ast.parse(decoded(inputs.read_bytes(path, "a Python file"), str(path)), str(path))
         for node in module.body:
             if isinstance(node, ast.AnnAssign) and node.value is None:  # as in YAML
-                name, given = ast.unparse(node.target), ast.unparse(node.annotation)
+                name = ast.unparse(node.target)
+                given = ast.unparse(node.annotation)
                 raise UsageError(
                     f"{path}:{node.lineno}: {name} gets no value", f"write = instead of :, as in {name} = {given}"
                 )

@@ -23,11 +23,11 @@ def heaps(memory_mb: int, weights: Mapping[str, int], reserved_mb: int = 0) -> d
     """
     if not weights:
         return {}
-    left = memory_mb - OPERATING_SYSTEM_MB - reserved_mb - JVM_OVERHEAD_MB * len(weights)
+    available_mb = memory_mb - OPERATING_SYSTEM_MB - reserved_mb - JVM_OVERHEAD_MB * len(weights)
     total = sum(weights.values())
-    split = {daemon: left * weight // total for daemon, weight in weights.items()}
+    split = {daemon: available_mb * weight // total for daemon, weight in weights.items()}
     if min(split.values()) < MIN_HEAP_MB:
-        needed = -(-MIN_HEAP_MB * total // min(weights.values())) + memory_mb - left
+        needed = -(-MIN_HEAP_MB * total // min(weights.values())) + memory_mb - available_mb
         raise UsageError(
             f"{memory_mb} MiB are not enough for {', '.join(weights)}", hint=f"set memory_mb of the group to {needed}"
         )

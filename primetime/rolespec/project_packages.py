@@ -95,7 +95,8 @@ def install_folder() -> Path:
 
 def ensure() -> Path:
     """The folder with their wheels, their versions, and `site`, where they are unpacked for this machine."""
-    file, own = project() / FILE, OWN_LOCK.read_text()
+    file = project() / FILE
+    own = OWN_LOCK.read_text()
 
     def build(scratch: Path) -> Path:
         made = scratch / "made"

@@ -52,12 +52,12 @@ def without_settings() -> list[str]:
 
 def only_alerts() -> list[str]:
     """The project's folders with an alerts.py that are no role. Their alerts apply to every topology."""
-    found = []
+    roles = []
     for file in sorted(project().glob("roles/*/alerts.py")):
         is_role = any(file.with_name(name).exists() for name in ("deploy.py", "settings.py"))
         if not is_role and not refusal(file.parent.name):
-            found.append(file.parent.name)
-    return found
+            roles.append(file.parent.name)
+    return roles
 
 
 def misnamed_folders() -> list[str]:

@@ -49,9 +49,11 @@ def settings_classes() -> Mapping[str, type[RoleSettings]]:
 
 @cache
 def _load_classes(folders: tuple[Path, ...]) -> Mapping[str, type[RoleSettings]]:
-    for mine in (folders[-1] / "roles").glob("*/settings.py") if folders[1:] else ():
-        if (folders[0] / "roles" / mine.parent.name).is_dir():
-            raise UsageError(f"{mine.parent}: there is a built-in role {mine.parent.name}", hint="choose another name")
+    for own_file in (folders[-1] / "roles").glob("*/settings.py") if folders[1:] else ():
+        if (folders[0] / "roles" / own_file.parent.name).is_dir():
+            raise UsageError(
+                f"{own_file.parent}: there is a built-in role {own_file.parent.name}", hint="choose another name"
+            )
     if folders[1:]:
         role_folders.require_sizes()
     classes: dict[str, type[RoleSettings]] = {}
@@ -148,7 +150,7 @@ def setting_names() -> set[str]:
 def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSettings]] | None = None) -> list[Problem]:
     """Errors in the keys and values of `data`. Keys without a role's prefix, and the project's own, are ignored."""
     by_group = {cls.group: cls for cls in (settings_classes().values() if classes is None else classes)}
-    found = []
+    mistakes = []
     for key, value in data.items():
         owners = [group for group in by_group if key.startswith(f"{group}_")]
         if not owners:
@@ -163,13 +165,13 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
         if name not in names:
             is_secret = any(secret.name == key for secret in cls.secrets)
             hint = "it is a secret, so use `secret set`" if is_secret else _hint_for_unknown(cls.group, name, names)
-            found.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))
+            mistakes.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))
             continue
         try:
             _checked(cls, names[name], value)
         except UsageError as error:
-            found.append(prefixed(f"{where}: ", error))
-    return found
+            mistakes.append(prefixed(f"{where}: ", error))
+    return mistakes
 
 
 def meant_setting(word: str, names: Collection[str], min_similarity: float = 0.7) -> str:
@@ -234,7 +236,8 @@ _NAMES = {int: "a whole number", float: "a number", str: "text", bool: "true or 
 
 def _named(wanted: Any) -> str:
     """The name of a type for messages."""
-    origin, args = typing.get_origin(wanted), typing.get_args(wanted)
+    origin = typing.get_origin(wanted)
+    args = typing.get_args(wanted)
     if origin in (typing.Union, types.UnionType):
         return " or ".join(_named(arg) for arg in args if arg is not type(None))
     if origin is typing.Literal:
@@ -245,7 +248,8 @@ def _named(wanted: Any) -> str:
 
 
 def _fits(wanted: Any, value: Any) -> bool:
-    origin, args = typing.get_origin(wanted), typing.get_args(wanted)
+    origin = typing.get_origin(wanted)
+    args = typing.get_args(wanted)
     if origin in (typing.Union, types.UnionType):
         return any(_fits(arg, value) for arg in args)
     if origin is typing.Literal:

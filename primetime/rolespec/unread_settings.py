@@ -42,7 +42,8 @@ def under_unknown_names(known: Collection[str] = (), hosts: Collection[str] = ()
 
 def in_other_files(groups: Collection[str]) -> Iterator[Problem]:
     """Files for one of `groups` in another format or place, as Ansible has them."""
-    loaded, settings = source_files(project(), "group_data/*.py"), setting_names()
+    loaded = source_files(project(), "group_data/*.py")
+    settings = setting_names()
     code = "".join(map(_read, loaded))
     for folder in filter(Path.is_dir, (project() / name for name in _FOLDERS)):
         for file in (*source_files(folder, "*"), *source_files(folder, "*/*")):
@@ -59,7 +60,9 @@ def in_other_files(groups: Collection[str]) -> Iterator[Problem]:
 
 def under_other_names(file: Path) -> Iterator[Problem]:
     """Variables that resemble a setting: without its prefix, in capitals, misspelt, or in a mapping."""
-    variables, settings, code = group_data()[file.stem], sorted(setting_names()), _read(file)
+    variables = group_data()[file.stem]
+    settings = sorted(setting_names())
+    code = _read(file)
     for name in sorted(variables.keys() - {*settings}):
         hint = suggestion(name, settings, min_similarity=0.9) if name in own_names(file.stem, variables) else ""
         is_helper = len(re.findall(rf"(?m)^[^#\n]*\b{name}\b", code)) > 1 or callable(variables[name])

@@ -39,7 +39,8 @@ class Cluster:
 
     def __init__(self, topology: Topology | None, nodes: Sequence[LiveNode] = (), network: Network | None = None):
         self.topology = topology
-        self._nodes, self._network = {node.name: node for node in nodes}, network
+        self._nodes = {node.name: node for node in nodes}
+        self._network = network
         self._local = {node.name for node in nodes if not node.ssh_config}  # a host that checks itself
 
     @cached_property
@@ -120,11 +121,11 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
         """Run a command in bash, in a session of its own, as testinfra's ssh backend does."""
         line = self.get_command(command, *args)
-        words = self.cluster.command(
+        argv = self.cluster.command(
             self.node_name, f"echo {_PID_MARKER}$$ >&2; exec bash --norc -c {shlex.quote(line)}"
         )
         with tempfile.TemporaryFile() as file:  # unlike a pipe, it can be read after an interruption
-            process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=file)
+            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=file)
             try:
                 output = process.communicate()[0]
             except BaseException:  # a timeout or Ctrl-C; sshd would let the command run on

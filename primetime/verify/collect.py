@@ -79,14 +79,14 @@ def modules(groups: Iterable[str]) -> list[str]:
 
 def checks_of(group: str, settings: Any) -> list[Check]:
     """All checks of a group with these settings."""
-    found = list(_common(group, settings))
+    checks = list(_common(group, settings))
     head = group.partition("_")[0]
     if head in BUILT_IN:
         module = importlib.import_module(f"roles.{head}.verify")
-        found += [
+        checks += [
             Check(group, text, function, {}) for text, function, groups in plain_checks(module) if group in groups
         ]
-    return found
+    return checks
 
 
 def all_checks() -> list[Check]:
@@ -113,7 +113,8 @@ def _common(group: str, settings: Any) -> Iterator[Check]:
 @cache
 def plain_checks(module: ModuleType) -> list[tuple[str, Callable[..., None], list[str]]]:
     """(text, function, groups) of each check. Raises UsageError for anything else that pytest would act on."""
-    checks, is_common = [], module.__name__ == COMMON_MODULE
+    checks = []
+    is_common = module.__name__ == COMMON_MODULE
     hint = "write plain functions here, and put other tests into the role's folder tests/"
     if (conftest := Path(str(module.__file__)).with_name("conftest.py")).exists():
         raise UsageError(f"{conftest}: built-in checks do not read this file", hint)

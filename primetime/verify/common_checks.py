@@ -122,7 +122,8 @@ def _check_on_server(host: Host, key: str, wanted: int) -> None:
 
 def test_has_its_declared_open_file_limit(host: Host, node: Any, unit: str) -> None:
     state = survey(host, node)
-    lines, limits = state.unit(unit).lines, state.unit(unit).limits
+    lines = state.unit(unit).lines
+    limits = state.unit(unit).limits
     wanted = [int(line.partition("=")[2]) for line in lines if re.fullmatch(r"LimitNOFILE=\d+", line)]
     if not wanted or not limits:
         return

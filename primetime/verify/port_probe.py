@@ -36,12 +36,12 @@ REPEAT_S = 0.1
 
 def sockets(listed: str) -> tuple[tuple[str, str, int], ...]:
     """(transport, address, port) of each socket in the output of LIST."""
-    found = []
+    listening = []
     for line in listed.splitlines():
         transport, _, _, _, local = line.split()[:5]
         address, _, port = local.rpartition(":")
-        found.append((transport, address.strip("[]").removeprefix("::ffff:").partition("%")[0], int(port)))
-    return tuple(found)
+        listening.append((transport, address.strip("[]").removeprefix("::ffff:").partition("%")[0], int(port)))
+    return tuple(listening)
 
 
 class Receiver:
@@ -80,11 +80,13 @@ def send(probes: list[list[Any]], receiver: Receiver) -> list[str]:
     outcomes = ["sent" if probe[0] == "udp" else "silent" for probe in probes]
     to_open = [number for number, probe in enumerate(probes) if probe[0] == "tcp"]
     opening: dict[socket.socket, tuple[int, float]] = {}  # → number of its probe, deadline
-    repeats, repeat_at = REPEATS, 0.0
+    repeats = REPEATS
+    repeat_at = 0.0
     while to_open or opening or repeats or time.monotonic() < repeat_at:
         if repeats and time.monotonic() >= repeat_at:
             send_udp([(address, port) for transport, address, port, _ in probes if transport == "udp"])
-            repeats, repeat_at = repeats - 1, time.monotonic() + REPEAT_S
+            repeats -= 1
+            repeat_at = time.monotonic() + REPEAT_S
         while to_open and len(opening) < AT_ONCE:
             _, address, port, seconds = probes[number := to_open.pop()]
             tcp = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)

@@ -26,7 +26,8 @@ UNFINISHED: Outcome = {"is_error": True, "why": "pytest stopped before the end o
 
 class ResultWriter:
     def __init__(self, job: Job, events: IO[str]) -> None:
-        self._job, self._events = job, events
+        self._job = job
+        self._events = events
         self._outcome: Outcome = {}  # of the running test
         self._seconds = 0.0
         self._is_in_test = False
@@ -78,7 +79,8 @@ class ResultWriter:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
-        self._outcome, self._seconds = {} if self._job.topology else {"passed": True}, 0.0
+        self._outcome = {} if self._job.topology else {"passed": True}
+        self._seconds = 0.0
         self._send(Event(item.nodeid, limit_s=limit_of(item)))
         is_handled = yield
         self._send(Event(item.nodeid, self._results(item, **(self._outcome or UNFINISHED), seconds=self._seconds)))
@@ -185,10 +187,12 @@ def _cause(error: BaseException) -> str:
     places = [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)]
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, SyntaxError):
-        places, text = [*places, (str(error.filename), error.lineno)], f"syntax error: {error.msg}"
+        places = [*places, (str(error.filename), error.lineno)]
+        text = f"syntax error: {error.msg}"
     elif isinstance(error, pytest.FixtureLookupError):
         item = error.request._pyfuncitem
-        places, text = [(str(item.path), (item.location[1] or 0) + 1)], f"fixture {error.argname!r} not found"
+        places = [(str(item.path), (item.location[1] or 0) + 1)]
+        text = f"fixture {error.argname!r} not found"
     elif "MOLECULE_" in text:
         text += ": remove Molecule's header, since primetime supplies the hosts"
     place = last_own_place(places)

@@ -46,7 +46,8 @@ class RoleFolder:
     """A plugin that points pytest at one role and its hosts, whatever the project's `addopts` say."""
 
     def __init__(self, job: Job) -> None:
-        self._job, self._verify = job, job.folder / VERIFY
+        self._job = job
+        self._verify = job.folder / VERIFY
 
     @pytest.hookimpl(wrapper=True)
     def pytest_cmdline_main(self, config: pytest.Config) -> Generator[None, int, int]:
@@ -71,7 +72,8 @@ class RoleFolder:
 
     def pytest_collectstart(self, collector: pytest.Collector) -> None:
         """Molecule runs each scenario alone, so their modules may have the same names: forget those of another."""
-        path, folder = collector.path, self._job.folder
+        path = collector.path
+        folder = self._job.folder
         if isinstance(collector, pytest.Directory) and path.parent in (folder, folder / "molecule"):
             names = {file.parent.name if file.stem == "__init__" else file.stem for file in path.rglob("*.py")}
             for name in [name for name in sys.modules if name.partition(".")[0] in names]:

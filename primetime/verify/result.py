@@ -47,7 +47,8 @@ def place_of(error: BaseException) -> str:
 
 def last_own_place(frames: Iterable[tuple[str, int | None]]) -> str:
     """FILE:LINE of the last of these frames that is in the project's own files, or an empty text."""
-    root, place = os.path.normpath(project()), ""
+    root = os.path.normpath(project())
+    place = ""
     for name, line in frames:
         file = Path(os.path.normpath(name))
         if file.is_relative_to(root) and not file.is_relative_to(PACKAGE) and "site-packages" not in file.parts:

@@ -119,7 +119,8 @@ def group_sizes(inventory: Inventory, wanted: Callable[[str], bool]) -> list[Res
     """A result for each group that scales. Members that do not exist fail no check of their own."""
     results = []
     for group in inventory.topology.scaling_groups:
-        running, least = sum(name.startswith(f"{group.name}-i-") for name in inventory.members), group.least or 0
+        running = sum(name.startswith(f"{group.name}-i-") for name in inventory.members)
+        least = group.least or 0
         if any(map(wanted, (BASE, *group.roles))):
             results.append(
                 Result(group.name, BASE, "has its minimum of members", running >= least, f"{running} of {least}")
@@ -185,7 +186,9 @@ def summarise(results: Sequence[Result]) -> VerifyReport:
     unreachable = {each.node for each in failures.values() if each.check == SSH_CHECK and each.depth == 0}
 
     def follows(failure: Result) -> bool:
-        node, role, depth = failure.node, failure.role, failure.depth
+        node = failure.node
+        role = failure.role
+        depth = failure.depth
         if node in unreachable:
             return failure.check != SSH_CHECK
         if depth > roots.get((node, _watched_role(role)), depth):  # an exporter, whose service fails

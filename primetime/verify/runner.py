@@ -78,10 +78,10 @@ def with_explained_assertions(modules: list[str], work: Callable[[], R]) -> R:
 
     plugin = Explaining()
     without = [word for name in ("cacheprovider", "faulthandler", "terminal") for word in ("-p", f"no:{name}")]
-    words = ["-c", os.devnull, f"--rootdir={REPO}", "-s", "--noconftest", "--disable-plugin-autoload", *without]
+    arguments = ["-c", os.devnull, f"--rootdir={REPO}", "-s", "--noconftest", "--disable-plugin-autoload", *without]
     hidden = {name: os.environ.pop(name) for name in pytest_runner.IGNORED_VARIABLES if name in os.environ}
     try:
-        pytest.main(words, [plugin])
+        pytest.main(arguments, [plugin])
     finally:
         os.environ.update(hidden)
     return plugin.result
@@ -171,7 +171,8 @@ def run_check(node: LiveNode, check: Check, host: Any, network: Future[Network])
     import pytest
 
     given = {"host": host, "node": node, "group": check.group, **check.given}
-    result, began = Result(node.name, check.role, check.text, False, depth=check.depth), time.monotonic()
+    result = Result(node.name, check.role, check.text, False, depth=check.depth)
+    began = time.monotonic()
     try:
         if "network" in check.arguments:
             given["network"] = network.result()

@@ -70,7 +70,8 @@ def connect_to(address: str, port: int) -> None:
 def main(
     system: list[str], others: list[str], send: list[Address], beyond: list[Address], connect: list[Address]
 ) -> None:
-    did, past_unit = [], []
+    did = []
+    past_unit = []
     for folder in (*system, *others):
         errors = (errno.EROFS,) if folder in system and folder != "/root" else (errno.EROFS, errno.EACCES)
         did += unless_refused(f"wrote to {folder}", errors, write, folder)

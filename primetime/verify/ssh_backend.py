@@ -54,13 +54,15 @@ class Shell:
             ssh(node, config, "exec sh"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._stderr
         )
         assert self._process.stdin is not None and self._process.stdout is not None
-        stdin, stdout = self._process.stdin.fileno(), self._process.stdout.fileno()
+        stdin = self._process.stdin.fileno()
+        stdout = self._process.stdout.fileno()
         with self._or_unreachable():
             self._shell = RemoteShell(lambda line: _write(stdin, line), lambda: os.read(stdout, 65536))
 
     def run(self, command: str) -> tuple[int, bytes, bytes]:
         """Run a command: (exit code, standard output, standard error). May raise Unreachable."""
-        limit_s, began = round(scale_by_load(COMMAND_TIMEOUT_S)), time.monotonic()
+        limit_s = round(scale_by_load(COMMAND_TIMEOUT_S))
+        began = time.monotonic()
         with self._or_unreachable():
             code, out, err = self._shell.run(command, limit_s)
         # A command may use a shorter timeout(1) itself. The host's clock may run a little faster than this one.
@@ -103,7 +105,8 @@ class Shells(BaseBackend):  # type: ignore[misc]
 
     def __init__(self, node: str, config: str, shells: int) -> None:
         super().__init__(node)
-        self._config, self._is_closed = config, False
+        self._config = config
+        self._is_closed = False
         self._idle: LifoQueue[Shell | None] = LifoQueue()
         for _ in range(shells):
             self._idle.put(None)

@@ -50,7 +50,8 @@ def add_failures(report: ConvergeReport, topology: Topology, here: bool = False)
 
 def _find(report: ConvergeReport, topology: Topology, here: bool) -> list[Failure]:
     """Examines changed hosts, and hosts with a project's services. Each failure has the service's journal."""
-    inventory, away = live(topology, here), frozenset(() if here else maintenance.windows(topology))
+    inventory = live(topology, here)
+    away = frozenset(() if here else maintenance.windows(topology))
     visited = {name for name, _ in (*report.changes, *report.services)} - away
     specs = [spec for spec in inventory.topology.nodes if spec.name in visited]
     if not specs:

@@ -61,8 +61,8 @@ def survey(host: Host, node: Any) -> Survey:
     def ask() -> Survey:
         classes: list[Any] = [settings_classes()[group] for group in node.groups if group in settings_classes()]
         names = dict.fromkeys(full_name(name) for cls in classes for name in getattr(cls, "services", ()))
-        words = " ".join(["%s"] * len(names))
-        report = parse_literal(host.check_output(f"/usr/bin/python3 -IS -c %s {words}", _SURVEY, *names))
+        placeholders = " ".join(["%s"] * len(names))
+        report = parse_literal(host.check_output(f"/usr/bin/python3 -IS -c %s {placeholders}", _SURVEY, *names))
         units = {name: Unit(**unit) for name, unit in report.pop("units").items()}
         return Survey(units, **report)
 

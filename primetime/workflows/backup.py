@@ -175,8 +175,10 @@ def _read_files(inventory: Inventory, vault: Vault, progress: Progress) -> dict[
 
 def set_key(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> tuple[Path, int]:
     """Keep the place's keys on this machine, and as the secret of scheduled backups. Returns (their file, backups)."""
-    vault, local = _writable_vault(topology, address, region, reporter), backup_keys.local_key(topology)
-    own, shared = backup_keys.read_own(topology), backup_keys.read_shared(topology)
+    vault = _writable_vault(topology, address, region, reporter)
+    local = backup_keys.local_key(topology)
+    own = backup_keys.read_own(topology)
+    shared = backup_keys.read_shared(topology)
     if own and own[0] not in shared:  # it becomes the cluster's key, so it must fit without the cluster's
         backup_keys.require_valid(topology, own[0])
         alone = key_chain.open_vault(vault.place, topology.name, own)
@@ -196,7 +198,8 @@ def set_key(topology: Topology, address: str, region: str = "", reporter: Report
 
 def replace_key(topology: Topology, reporter: Reporter = SILENT) -> Path:
     """Create the key for all further backups, and keep the earlier ones. Returns their file."""
-    local, is_scheduled = backup_keys.local_key(topology), bool(backup_places.scheduled_place(topology))
+    local = backup_keys.local_key(topology)
+    is_scheduled = bool(backup_places.scheduled_place(topology))
     with changing(topology, "backup key"):
         if not (old := backup_keys.merge(backup_keys.read_own(topology), backup_keys.read_shared(topology))):
             first = topology.command("backup", "key", *(() if is_scheduled else ("--to", "PLACE")))

@@ -67,7 +67,8 @@ def start(topology: Topology, region: str | None, options: Ec2Options, reporter:
     topology.require(Ability.RUN_HERE, "demo --provider ec2", hint="choose a topology of local hosts, such as demo")
     if lifetime < MIN_LIFETIME:
         raise UsageError("--expires is shorter than the demo needs to start", hint="choose 15m or more")
-    services, size = _services(region), options.size or SIZE
+    services = _services(region)
+    size = options.size or SIZE
     with tempfile.TemporaryDirectory(prefix="primetime-demo-") as scratch:
         instance.pack(topology, tar := Path(scratch, "files.tar.gz"))
         reporter.print(_cost(size, services.ec2.region_name, lifetime))
@@ -75,7 +76,8 @@ def start(topology: Topology, region: str | None, options: Ec2Options, reporter:
         image = base_images.newest(services, RELEASE, of_size(size))
         for ended in (demo for demo in resources.find(services) if demo.has_ended):
             _remove(services, ended.name, reporter)
-        name, expires = f"{topology.name}-{secrets.token_hex(2)}", (datetime.now(UTC) + lifetime).replace(microsecond=0)
+        name = f"{topology.name}-{secrets.token_hex(2)}"
+        expires = (datetime.now(UTC) + lifetime).replace(microsecond=0)
         launch = Launch(name, identity.operator(), expires, size, image, vpc, subnets)
         try:
             page = _start(services, launch, topology, tar, [*options.demo_words], reporter)
@@ -125,9 +127,11 @@ def extend(region: str | None, name: str | None, lifetime_s: float) -> CloudDemo
 
 def list_demos(region: str | None) -> list[CloudDemo]:
     """Everybody's demos in a region."""
-    services, demos = _services(region), []
+    services = _services(region)
+    demos = []
     for demo in resources.find(services):
-        address, link = resources.address_of(services, demo.instances), _link_file(demo.name)
+        address = resources.address_of(services, demo.instances)
+        link = _link_file(demo.name)
         state = "running" if address else "ended" if demo.has_ended else "starting or ending"
         links = (f"https://{address}/vote", link.read_text() if link.exists() else "") if address else ()
         demos.append(CloudDemo(demo.name, demo.by, state, demo.expires, *links))
@@ -165,7 +169,8 @@ def _lifetime(seconds: float | None) -> timedelta:
 
 
 def _cost(size: str, region: str, lifetime: timedelta) -> str:
-    cost, hours = prices.Bill((size,), resources.DISK_GB, addresses=1).cost(region), lifetime / timedelta(hours=1)
+    cost = prices.Bill((size,), resources.DISK_GB, addresses=1).cost(region)
+    hours = lifetime / timedelta(hours=1)
     without = ", ".join([*cost.unknown, "traffic"])
     return (
         f"one {size} in {region} costs ${cost.per_hour:.2f} an hour, ${cost.per_hour * hours:.2f} for {hours:g} h "

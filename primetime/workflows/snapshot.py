@@ -45,7 +45,7 @@ def delete(topology: Topology, name: str, *, dry: bool) -> Snapshot:
     """Delete a snapshot before it expires, and return it. The tables stay as they are."""
     with changing(topology, "snapshot delete", dry=dry):
         snapshots = snapshots_of(live(topology))
-        found = find(topology, snapshots, name)
+        snapshot = find(topology, snapshots, name)
         if not dry:
             snapshots.delete(name)
-    return found
+    return snapshot

@@ -52,7 +52,8 @@ class Overview:
 
 def status(topology: Topology, on_overview: Callable[[Overview], None] = lambda overview: None) -> Status:
     """Look at the cluster, without a lock. If a host runs, `on_overview` is called before the provider has ended."""
-    provider, overviews = provider_for(topology), list[Future[Overview]]()
+    provider = provider_for(topology)
+    overviews = list[Future[Overview]]()
 
     def report(inventory: Inventory) -> Overview:
         overview = read_overview(inventory)
@@ -79,7 +80,8 @@ def _with_open_steps(cluster: Status, topology: Topology) -> Status:
 def read_overview(inventory: Inventory) -> Overview:
     """Ask all nodes at once. If none answers in time, the network may be slow, so they are asked again."""
     was_urgent = urgency.is_urgent()
-    topology, pages = inventory.topology, (*vote_flow.PAGES, firing_alerts.PAGE)
+    topology = inventory.topology
+    pages = (*vote_flow.PAGES, firing_alerts.PAGE)
     files = (backlog.METRICS, backlog.FILES)
     nodes = in_parallel(lambda node: examine(inventory, node, pages, files), topology.nodes, AT_ONCE)
     if was_urgent and len(nodes) > 1 and all(health.absence for health in nodes):

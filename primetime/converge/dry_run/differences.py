@@ -58,8 +58,8 @@ def services(commands: Iterable[PyinfraCommand]) -> list[str]:
     """Service actions in the commands, such as `restart primetime-redis`."""
     texts = (command.get_raw_value() for command in commands if isinstance(command, StringCommand))
     texts = (text.replace(SIGHUP, "systemctl reload") for text in texts)
-    found = (f"{verb} {unit.removesuffix('.service')}" for text in texts for verb, unit in _SERVICE.findall(text))
-    return list(dict.fromkeys(found))
+    actions = (f"{verb} {unit.removesuffix('.service')}" for text in texts for verb, unit in _SERVICE.findall(text))
+    return list(dict.fromkeys(actions))
 
 
 def digest(host: Host, commands: Sequence[PyinfraCommand]) -> str:
@@ -96,8 +96,8 @@ def files(host: Host, commands: Sequence[PyinfraCommand], masks: Masks) -> list[
 
 def _other_change(command: str) -> str:
     for pattern, change in _PATH_COMMANDS:
-        if found := pattern.fullmatch(command):
-            return f"{found['path']}: {change.format_map(found.groupdict())}"
+        if match := pattern.fullmatch(command):
+            return f"{match['path']}: {change.format_map(match.groupdict())}"
     return ""
 
 

@@ -80,14 +80,16 @@ class _UncertainOutcome(Exception):
     """Raised in an `_if` that depends on an operation with an uncertain outcome."""
 
     def __init__(self, key: str, operation: str) -> None:
-        self.key, self.operation = key, operation
+        self.key = key
+        self.operation = operation
 
 
 class Predictor:
     """Predicts operations in execution order. `parts` maps each operation to its part (skip_dependents.py)."""
 
     def __init__(self, state: State, parts: Mapping[str, str]) -> None:
-        self._state, self._parts = state, parts
+        self._state = state
+        self._parts = parts
         every = set(parts.values())
         self._dependents = {part: needing(part, every) for part in every}
         self._earlier: list[_EarlierChange] = []
@@ -168,7 +170,9 @@ class Predictor:
 
     def _outcomes(self, conditions: Sequence[Callable[[], bool]]) -> tuple[set[bool], str]:
         """All possible results of `_if`, over the outcomes of uncertain operations, and the first of those."""
-        outcomes, to_try, first = set[bool](), [dict[str, bool]()], ""
+        outcomes = set[bool]()
+        to_try = [dict[str, bool]()]
+        first = ""
         for _ in range(MAX_BRANCHES):
             if not to_try or len(outcomes) == 2:
                 return outcomes, first
@@ -210,5 +214,5 @@ def text_of(command: PyinfraCommand) -> str:
 
 def conditions_of(data: StateOperationHostData) -> list[Callable[[], bool]]:
     """The conditions of an operation's `_if`."""
-    found = data.global_arguments.get("_if") or []
-    return found if isinstance(found, list) else [found]
+    conditions = data.global_arguments.get("_if") or []
+    return conditions if isinstance(conditions, list) else [conditions]

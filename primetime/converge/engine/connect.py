@@ -25,7 +25,8 @@ def connect(state: State, inventory: Inventory) -> dict[str, str]:
     gevent.joinall(list(logins.values()), timeout=stretch(LOGIN_TIMEOUT_S))
     waiting = {host.name for host in logins if not host.connected}
     down = mark_silent_hosts(inventory, [node for node in inventory.topology.nodes if node.name in waiting]).down
-    failed, left_out = set(), {}
+    failed = set()
+    left_out = {}
     for host in hosts:
         if host.name in down and not host.connected:
             left_out[str(host.name)] = down[host.name]

@@ -83,9 +83,9 @@ class Estimator:
 def load_durations() -> dict[str, float]:
     """Last duration in seconds of each operation."""
     with suppress(OSError, ValueError):
-        found = json.loads((home() / DURATIONS_FILE).read_text())
-        if isinstance(found, dict):
-            return {name: float(seconds) for name, seconds in found.items()}
+        saved = json.loads((home() / DURATIONS_FILE).read_text())
+        if isinstance(saved, dict):
+            return {name: float(seconds) for name, seconds in saved.items()}
     return {}
 
 

@@ -73,10 +73,11 @@ def join(generator: Callable[[], Iterator[PyinfraCommand]]) -> Iterator[PyinfraC
 
 def _with_shared_access(writes: list[Write]) -> list[Write]:
     """Set the modes and owners of all files at the end, with a process for each value, if all of them are public."""
-    others, paths = list[Write](), defaultdict[str, list[str]](list)
+    others = list[Write]()
+    paths = defaultdict[str, list[str]](list)
     for write in writes:
-        if found := _MAKES_PUBLIC.fullmatch(write.line):
-            paths[found[1]].append(found[2])
+        if match := _MAKES_PUBLIC.fullmatch(write.line):
+            paths[match[1]].append(match[2])
         elif _SETS_ACCESS.match(write.line):
             return writes
         else:

@@ -29,7 +29,8 @@ class Messages:
     """Takes over the standard output of this process."""
 
     def __init__(self) -> None:
-        self._parent, self._log = os.fdopen(os.dup(1), "w"), os.fdopen(os.dup(2), "w", buffering=1)
+        self._parent = os.fdopen(os.dup(1), "w")
+        self._log = os.fdopen(os.dup(2), "w", buffering=1)
         self._pipe, writing = os.pipe()
         os.dup2(writing, 1)
         os.set_blocking(self._pipe, False)

@@ -55,8 +55,8 @@ class ProgressTracker(BaseStateCallback):
     def _print_step(self, name: str) -> None:
         self._shown = name
         seconds = self._estimator.remaining_s()
-        left = f", about {seconds:.0f} s left" if seconds is not None and seconds >= 1 else ""
-        self._report({"progress": f"[{self._done + 1}/{self._expected}{left}] {name}"})
+        estimate = f", about {seconds:.0f} s left" if seconds is not None and seconds >= 1 else ""
+        self._report({"progress": f"[{self._done + 1}/{self._expected}{estimate}] {name}"})
 
     def operation_host_start(self, state: State, host: Host, op_hash: str) -> None:  # type: ignore[override]
         if host not in state.failed_hosts:
@@ -116,12 +116,12 @@ class LastErrors(logging.Handler):
         logging.getLogger("pyinfra").addHandler(self)
 
     def emit(self, record: logging.LogRecord) -> None:
-        found = re.match(r"\[([^]]+)\]\s*(.*)", _ANSI_STYLE.sub("", record.getMessage()), re.DOTALL)
-        if found and found[2].strip() and not found[2].startswith("Error: executed "):
-            error, text = sys.exception(), found[2].strip()  # pyinfra calls every error of a function unexpected
+        match = re.match(r"\[([^]]+)\]\s*(.*)", _ANSI_STYLE.sub("", record.getMessage()), re.DOTALL)
+        if match and match[2].strip() and not match[2].startswith("Error: executed "):
+            error, text = sys.exception(), match[2].strip()  # pyinfra calls every error of a function unexpected
             if error and (isinstance(error, PrimetimeError) or text.startswith("Unexpected error in Python callback")):
                 text = describe(error)
-            self._errors[found[1]].append(text)
+            self._errors[match[1]].append(text)
 
     def forget(self, host: str) -> None:
         self._errors.pop(host, None)

@@ -59,8 +59,8 @@ class Failure:
     said: str
 
     def __str__(self) -> str:
-        said = "".join(f"\n    {line}" for line in self.said.splitlines())
-        return f"{self.host}: {self.operation} failed{':' if said else ''}{said}"
+        output = "".join(f"\n    {line}" for line in self.said.splitlines())
+        return f"{self.host}: {self.operation} failed{':' if output else ''}{output}"
 
 
 class RoleError(NamedTuple):

@@ -150,11 +150,11 @@ def _parts_by_deploy() -> dict[str, str]:
 
     If two deploys share a title, the first counts; the second one only keeps its services running.
     """
-    found: dict[str, str] = {}
+    parts: dict[str, str] = {}
     for name, module in list(sys.modules.items()):
         if re.fullmatch(r"roles\.\w+\.\w+", name):
             functions: list[Any] = [getattr(value, "_inner", None) for value in vars(module).values()]
             for function in functions:
                 if title := getattr(function, "deploy_name", ""):
-                    found.setdefault(title, function.__name__)
-    return found
+                    parts.setdefault(title, function.__name__)
+    return parts

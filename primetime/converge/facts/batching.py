@@ -42,12 +42,12 @@ def combine(requests: Iterable[str]) -> Iterator[CombinedRequest | str]:
     units: dict[str, str] = {}  # request → unit
     others = []
     for request in requests:
-        if (found := STAT_REQUEST.fullmatch(request)) and _IS_PLAIN_PATH(found["path"]):
-            attributes.setdefault(found["format"], {})[request] = found["path"]
-        elif (found := CHECKSUM_REQUEST.fullmatch(request)) and _IS_PLAIN_PATH(found["path"]):
-            contents[request] = found["path"]
-        elif found := UNIT_REQUEST.fullmatch(request):
-            units[request] = found["unit"]
+        if (match := STAT_REQUEST.fullmatch(request)) and _IS_PLAIN_PATH(match["path"]):
+            attributes.setdefault(match["format"], {})[request] = match["path"]
+        elif (match := CHECKSUM_REQUEST.fullmatch(request)) and _IS_PLAIN_PATH(match["path"]):
+            contents[request] = match["path"]
+        elif match := UNIT_REQUEST.fullmatch(request):
+            units[request] = match["unit"]
         else:
             others.append(request)
     yield from (_attributes(form, paths) for form, paths in attributes.items())
@@ -61,8 +61,8 @@ def combine(requests: Iterable[str]) -> Iterator[CombinedRequest | str]:
 @cache
 def parent_folder_requests(request: str) -> tuple[str, ...]:
     """For a request about a file's attributes, the same request about each of its folders."""
-    found = STAT_REQUEST.fullmatch(request)
-    if not found or not _IS_PLAIN_PATH(path := found["path"]):
+    match = STAT_REQUEST.fullmatch(request)
+    if not match or not _IS_PLAIN_PATH(path := match["path"]):
         return ()
     return tuple(request.replace(f" {path} ", f" {folder} ") for folder in PurePosixPath(path).parents)
 
@@ -70,26 +70,26 @@ def parent_folder_requests(request: str) -> tuple[str, ...]:
 @cache
 def file_of(request: str) -> str:
     """The file that a request is about, or an empty string for other requests."""
-    found = STAT_REQUEST.fullmatch(request) or CHECKSUM_REQUEST.fullmatch(request)
-    return found["path"] if found else ""
+    match = STAT_REQUEST.fullmatch(request) or CHECKSUM_REQUEST.fullmatch(request)
+    return match["path"] if match else ""
 
 
 def _attributes(form: str, paths: dict[str, str]) -> CombinedRequest:
     def split(lines: list[str]) -> Outputs:
-        found = dict(line.split("\t", 1) for line in lines if "\t" in line)
-        if "/" not in found:  # no GNU stat
+        by_path = dict(line.split("\t", 1) for line in lines if "\t" in line)
+        if "/" not in by_path:  # no GNU stat
             return {}
-        return {request: [found[path]] if path in found else [] for request, path in paths.items()}
+        return {request: [by_path[path]] if path in by_path else [] for request, path in paths.items()}
 
     return CombinedRequest(f"stat -c '%n\t{form}' / {' '.join(dict.fromkeys(paths.values()))} 2>/dev/null", split)
 
 
 def _contents(paths: dict[str, str]) -> CombinedRequest:
     def split(lines: list[str]) -> Outputs:
-        found = {line.partition("  ")[2]: line for line in lines}
-        if "/dev/null" not in found:
+        by_path = {line.partition("  ")[2]: line for line in lines}
+        if "/dev/null" not in by_path:
             return {}
-        return {request: [found[path]] if path in found else [] for request, path in paths.items()}
+        return {request: [by_path[path]] if path in by_path else [] for request, path in paths.items()}
 
     return CombinedRequest(f"sha1sum /dev/null {' '.join(dict.fromkeys(paths.values()))} 2>/dev/null", split)
 
@@ -102,8 +102,8 @@ def _units(units: dict[str, str]) -> CombinedRequest:
         blocks = [block.split("\n") for block in "\n".join(lines).split("\n\n")]
         if not lines or len(blocks) != len(names):
             return {}
-        found = dict(zip(names, blocks, strict=True))
-        return {request: select_properties(request, found[unit]) for request, unit in units.items()}
+        by_unit = dict(zip(names, blocks, strict=True))
+        return {request: select_properties(request, by_unit[unit]) for request, unit in units.items()}
 
     return CombinedRequest(
         f"systemctl show --all --timestamp=us+utc --property={','.join(every)} {' '.join(names)}", split

@@ -31,8 +31,8 @@ def properties(request: str) -> list[str]:
 
 def unit_of(request: str) -> str:
     """The unit that a request is about, if SHOW_UNITS answers it, or else an empty string."""
-    found = UNIT_REQUEST.fullmatch(request)
-    return found["unit"] if found and UNIT_PROPERTIES.issuperset(properties(request)) else ""
+    match = UNIT_REQUEST.fullmatch(request)
+    return match["unit"] if match and UNIT_PROPERTIES.issuperset(properties(request)) else ""
 
 
 def select_properties(request: str, lines: Iterable[str]) -> list[str]:

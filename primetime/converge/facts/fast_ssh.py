@@ -197,7 +197,8 @@ class FastSSH(SSHConnector):
 
     def _end_proxy(self) -> str:
         """End the proxy command, if there is one, and return its last message."""
-        proxy, self._proxy = self._proxy, None
+        proxy = self._proxy
+        self._proxy = None
         return proxy.close() if proxy else ""
 
     def _open(self) -> None:

@@ -49,14 +49,17 @@ class _OpenSSHSessions(SSHConnector):
     def run_shell_command(
         self, command: StringCommand, print_output: bool = False, print_input: bool = False, **arguments: Any
     ) -> tuple[bool, CommandOutput]:
-        given, within_s = arguments.pop("_stdin", None) or [], arguments.pop("_timeout", None)
-        accepted, has_terminal = arguments.pop("_success_exit_codes", None) or [0], arguments.pop("_get_pty", False)
+        given = arguments.pop("_stdin", None) or []
+        within_s = arguments.pop("_timeout", None)
+        accepted = arguments.pop("_success_exit_codes", None) or [0]
+        has_terminal = arguments.pop("_get_pty", False)
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
-        words, pipe = self.ssh_command(line, *(["-tt"] if has_terminal else [])), subprocess.PIPE
-        with subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe) as process:
+        argv = self.ssh_command(line, *(["-tt"] if has_terminal else []))
+        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             writer = gevent.spawn(_write_input, given, process.stdin)
             try:
-                out, err = _decoded(process.stdout), _decoded(process.stderr)
+                out = _decoded(process.stdout)
+                err = _decoded(process.stderr)
                 output = read_output_buffers(out, err, within_s, print_output, self.host.print_prefix)
                 return process.wait() in accepted, output
             finally:
@@ -82,7 +85,9 @@ class ServerSSH(FastSSH, _OpenSSHSessions):
     """FastSSH with its open shell in an OpenSSH process."""
 
     def connect(self) -> None:
-        self._facts, self._pending, self._shell_lock = {}, {}, threading.Lock()
+        self._facts = {}
+        self._pending = {}
+        self._shell_lock = threading.Lock()
         shell = ssh.plain_command(self.host.data.ssh_config, str(self.host.name), f"{_ENVIRONMENT}exec sh")
         self._proxy = process = ProxyProcess(shell)
         try:

@@ -53,7 +53,8 @@ def _load(state: ProjectState) -> None:
         _run(state, deploy, role_folders.named_in_deploy)  # reports a syntax error once
         with applied_roles.observed(state) if project() != REPO else nullcontext():  # a clone's deploy.py has run
             if role_folders.has_own_deploy():
-                state.current_deploy_filename, state.current_op_file_number = str(deploy), DEPLOY_NUMBER
+                state.current_deploy_filename = str(deploy)
+                state.current_op_file_number = DEPLOY_NUMBER
                 load_func(state, _run, state, deploy, partial(exec_file, str(deploy)))
         for apply in remaining_roles(state):
             load_func(state, call, apply)
@@ -63,7 +64,8 @@ def load_config(state: ProjectState) -> None:
     """Let the project's config.py change `state.project_config`."""
     if project_modules.has_config():
         file = project() / "config.py"
-        text, names = decoded(inputs.read_bytes(file, "a Python file"), str(file)), {"__file__": str(file)}
+        text = decoded(inputs.read_bytes(file, "a Python file"), str(file))
+        names = {"__file__": str(file)}
         with state.plain():
             _run(state, file, lambda: exec(compile(text, str(file), "exec", dont_inherit=True), names))
 
@@ -75,7 +77,8 @@ def remaining_roles(state: ProjectState) -> Iterator[Callable[[], None]]:
     for number, role in enumerate(sorted(roles, key=lambda role: -len(needing(role, roles))), DEPLOY_NUMBER + 1):
         file = role_folders.deploy_file(role)
         state.folders[number] = file.parent
-        state.current_deploy_filename, state.current_op_file_number = __file__, number
+        state.current_deploy_filename = __file__
+        state.current_op_file_number = number
         yield partial(_run, state, file, partial(_apply, state, role, cache(partial(_read, role))), role)
 
 
@@ -84,7 +87,8 @@ def _run(state: ProjectState, file: Path, code: Callable[[], object], role: str 
     try:
         code()
     except (Exception, SystemExit) as error:
-        cause, host = cause_of(error), ctx_host.get()
+        cause = cause_of(error)
+        host = ctx_host.get()
         failure = cause if isinstance(cause, PrimetimeError) else PrimetimeError(describe(cause, str(file)))
         if isinstance(cause, SyntaxError):
             failure = UsageError(f"{cause.filename}:{cause.lineno}: syntax error: {cause.msg}")

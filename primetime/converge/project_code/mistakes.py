@@ -19,7 +19,8 @@ def calling_lines() -> list[str]:
 
 def role_of(error: BaseException) -> str:
     """The first of the project's roles in an error's traceback, or an empty string."""
-    top, lines = f"{project()}/roles/", _project_lines(traceback.walk_tb(error.__traceback__))
+    top = f"{project()}/roles/"
+    lines = _project_lines(traceback.walk_tb(error.__traceback__))
     return next((line.removeprefix(top).partition("/")[0] for line in lines if line.startswith(top)), "")
 
 
@@ -54,6 +55,7 @@ def import_hint(error: BaseException) -> str:
 
 def _project_lines(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
     """The project's frames as `file:line`, without a virtual environment or checkout of primetime inside it."""
-    top, ours = f"{project()}/", f"{PACKAGE}/"
+    top = f"{project()}/"
+    ours = f"{PACKAGE}/"
     lines = (f"{frame.f_code.co_filename}:{number}" for frame, number in frames)
     return [line for line in lines if line.startswith(top) and not line.startswith(ours) and "-packages/" not in line]

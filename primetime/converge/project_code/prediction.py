@@ -50,14 +50,14 @@ class ProjectPredictor(Predictor):
 
     def _predict_own(self, op_hash: str) -> list[Prediction]:
         self._state.spares_hosts = bool(self._earlier) or self._state.confines_errors
-        found = list(super()._predict_all([op_hash]))
+        predictions = list(super()._predict_all([op_hash]))
         self._state.spares_hosts = False
-        for each in found:
+        for each in predictions:
             data = self._state.ops[self._state.inventory.get_host(each.host)][op_hash]
             is_remote = all(isinstance(command, StringCommand | FileUploadCommand) for command in each.commands)
             if each.outcome != "same" and not (is_remote and pyinfra_patches.has_known_effects(data)):
                 self._opaque = each.operation
-        return found
+        return predictions
 
     def _evaluate(self, op_hash: str, host: Host) -> Evaluation | None:
         if not self._state.is_plain:
@@ -79,13 +79,16 @@ class ProjectPredictor(Predictor):
             return Evaluation((), self._earlier[-1].name, runs_alone=True)
 
     def _evaluate_own(self, op_hash: str, host: Host) -> Evaluation | None:
-        data, facts_before = self._state.ops[host][op_hash], len(fact_commands(host, None))
+        data = self._state.ops[host][op_hash]
+        facts_before = len(fact_commands(host, None))
         conditions = conditions_of(data)
         try:
             outcomes, deciding = self._outcomes(conditions)
             runs_alone = True in outcomes and self._holds_without_changes(conditions)
         except pyinfra_patches.NotRunYet as unknown:
-            outcomes, deciding, runs_alone = {False, True}, str(unknown), False
+            outcomes = {False, True}
+            deciding = str(unknown)
+            runs_alone = False
         deciding = deciding if len(outcomes) == 2 else ""
         if self._earlier and len(fact_commands(host, None)) > facts_before:
             deciding = deciding or self._earlier[-1].name

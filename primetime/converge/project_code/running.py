@@ -58,7 +58,8 @@ def run(state: ProjectState, tracker: ProgressTracker, dependants: Dependants) -
 
 def _too_many_failed(state: State) -> str:
     """The reason to stop if FAIL_PERCENT is exceeded. Hosts that are down or failed in a built-in role count too."""
-    limit, wanted = state.config.FAIL_PERCENT, sum(map(state.is_host_in_limit, state.inventory))
+    limit = state.config.FAIL_PERCENT
+    wanted = sum(map(state.is_host_in_limit, state.inventory))
     if limit is None or (1 - len(state.active_hosts) / wanted) * 100 <= limit:
         return ""
     return f"over {limit}% of the hosts failed (FAIL_PERCENT in config.py)"

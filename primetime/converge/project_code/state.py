@@ -140,7 +140,8 @@ class ProjectState(OrderedState):
         """Built-in operations, the project's, then the removals that follow. Nested operations are left out."""
         if not self.project_order:
             return super().get_op_order()
-        ours, first = self.order_without(self.declared_at), self.op_meta[self.project_order[0]].op_order
+        ours = self.order_without(self.declared_at)
+        first = self.op_meta[self.project_order[0]].op_order
         before = sum(self.op_meta[operation].op_order < first for operation in ours)
         return [*ours[:before], *self.project_order, *ours[before:]]
 

@@ -148,7 +148,8 @@ def roll_back(topology: Topology, version: str, progress: Progress) -> tuple[str
 
 def _check_targets(topology: Topology, release: Release) -> tuple[list[Process], list[str]]:
     """The processes that are to run the release, and the hosts that are down. UsageError if it does not fit."""
-    app, inventory = declared(topology), live(topology)
+    app = declared(topology)
+    inventory = live(topology)
     if release.app != app.name:
         raise UsageError(f"{release.tar} is a release of {release.app}, but {topology.name} runs {app.name}")
     if release.runtime != app.runtime:
@@ -196,7 +197,8 @@ def _switch(
     topology: Topology, targets: Sequence[Process], builds: Builds, wanted: History, progress: Progress
 ) -> None:
     """Switch one host after the other, then watch all of them. If one host goes back, all go back."""
-    before, done = app_release.history(topology), list[Process]()
+    before = app_release.history(topology)
+    done = list[Process]()
     for process in targets:
         try:
             process.run_slots("take", builds[process.debian].version, say=progress)

@@ -90,7 +90,8 @@ def answering(inventory: Inventory) -> tuple[list[Process], dict[str, str]]:
     """The processes of the hosts that answer, and why the app's other hosts are down. HostsDown if none answers."""
     nodes = inventory.topology.in_group(app.ROLE)
     inventory = mark_silent_hosts(maintenance.as_down(inventory, nodes), nodes)
-    targets, down = processes(inventory), inventory.down_among(nodes)
+    targets = processes(inventory)
+    down = inventory.down_among(nodes)
     if down and not targets:
         raise HostsDown(inventory.topology, down, "no host of the app runs")
     return targets, down

@@ -87,5 +87,5 @@ def command_in_release(
     if process is None:
         raise UsageError(f"{node} does not run the app", hint=f"choose from {', '.join(host.node for host in every)}")
     current = recorded.build_for(recorded.current, process.debian)
-    words = shlex.join([hosts.TOOL, process.name, "run", current.version, *command])
-    return ssh.plain_command(process.ssh_config, process.node, words, options=options)
+    line = shlex.join([hosts.TOOL, process.name, "run", current.version, *command])
+    return ssh.plain_command(process.ssh_config, process.node, line, options=options)
