@@ -11,6 +11,7 @@ module Primetime
     FOR_HOSTS = %w[--privileged --cgroupns private --pids-limit -1].freeze
     PACKAGES_IMAGE = "primetime-packages".freeze
     ANSWER_S = 20
+    SILENCE_S = 5 # of the log, before the container's state is read
 
     # `state` is Vagrant's folder. `each_file` takes a folder and its name, and yields each file's path, content and mode.
     def initialize(state, source, project, each_file)
@@ -156,7 +157,7 @@ module Primetime
       delete_unused_images
       started = machine.provider.driver.inspect_container(machine.id).dig("State", "StartedAt")
       is_ready = Open3.popen2e("docker", "logs", "--follow", "--since", started, machine.id) do |_, log, process|
-        log.set_encoding("UTF-8").each_line.any? do |line|
+        lines_while_running(machine, log.set_encoding("UTF-8")).any? do |line|
           machine.ui.detail(line.chomp, prefix: false) unless line.scrub!.match?(/\A($|press Ctrl-C)/)
           line.start_with?("press Ctrl-C")
         end
@@ -164,6 +165,19 @@ module Primetime
         end_process(process.pid)
       end
       is_ready or abort "primetime: the demo has not started: see above"
+    end
+
+    # Podman's log does not always end with its container.
+    def lines_while_running(machine, log)
+      Enumerator.new do |lines|
+        loop do
+          if IO.select([log], nil, nil, SILENCE_S)
+            lines << (log.gets or break)
+          elsif !machine.provider.driver.running?(machine.id)
+            break unless IO.select([log], nil, nil, 1) # its last lines may be on their way
+          end
+        end
+      end
     end
 
     def end_process(pid)
