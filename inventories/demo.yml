@@ -15,7 +15,7 @@ groups:
     count: 1
     memory_mb: 2816
     cpu_weight: 100
-  redis: {roles: [redis], count: 1, memory_mb: 256, cpu_weight: 20}
+  redis: {roles: [redis], count: 1, memory_mb: 384, cpu_weight: 20}  # for the live tally of a million votes
   watch: {roles: [monitoring], count: 1, memory_mb: 256, cpu_weight: 10}
   warehouse: {roles: [warehouse], count: 1, memory_mb: 512, cpu_weight: 10, optional: true}  # demo --with warehouse
 settings:
