@@ -7,20 +7,25 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Protocol
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.texts import ENGLISH, Texts
+from primetime.core.verdict import Outcome
 from primetime.core.waiting import deadline
 from primetime.rehearsal.certificate import COLLECTOR_FAULTS
+from primetime.stage.coverage import Coverage
+from primetime.stage.cue_script import now_ms
+from primetime.workflows.control.cluster_control import Ballot
 from primetime.workflows.control.session_state import PendingRepair, StateFile
-from primetime.workflows.control.snapshot import Snapshot
+from primetime.workflows.control.snapshot import LastBurst, Snapshot
 
 RECOVERY_S = 120.0
 POLL_S = 0.1
 START_TIMEOUT_S = 15.0  # until a burst sends its first update, on a busy machine
+BURST_BATCH = 10  # updates in one request of a burst
 BURST_UPDATES = 100  # so many new updates come from a burst, not from the room's phones
 
 ReportProgress = Callable[[str], None]
@@ -38,7 +43,10 @@ class Cluster(Protocol):
     def nodes(self, group: str) -> list[str]: ...
     def require_same(self) -> None: ...
     def running_command(self) -> str: ...
-    def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, poll: str = "") -> dict[str, Any]: ...
+    def burst(
+        self, updates: int, over_s: float, batch: int, say: ReportProgress, ballot: Ballot | None = None
+    ) -> dict[str, Any]: ...
+    def repeats(self, certificate: dict[str, Any]) -> int: ...
     def record_faults(self, run: str, faults: dict[str, float]) -> None: ...
     def votes(self, poll: str) -> dict[str, int]: ...
     def verify(self, say: ReportProgress) -> dict[str, Any]: ...
@@ -99,7 +107,10 @@ class Scheduler(Protocol):
     note_burst: Callable[[int, float], None]
     texts: Texts
     outages: list[Outage]
+    coverage: Coverage
+    last_burst: LastBurst | None
 
+    def text_key(self, name: str) -> str: ...
     def report_progress(self, moment: Action, line: str) -> None: ...
     def repair(self, broken: PendingRepair) -> None: ...
     def note_verified(self, report: dict[str, Any]) -> None: ...
@@ -107,17 +118,25 @@ class Scheduler(Protocol):
     def sends(self) -> bool: ...
 
 
+def _ignore(line: str) -> None:
+    pass
+
+
 class ActionContext:
     """Functions for running actions."""
 
     def __init__(self, director: Scheduler, moment: Action) -> None:
-        self.cluster, self.goal, self.texts = director.cluster, director.goal, director.texts
-        self.note_burst = director.note_burst
-        self._director, self._moment = director, moment
+        self.cluster = director.cluster
+        self.goal = director.goal
+        self.texts = director.texts
+        self.coverage = director.coverage
+        self.last_burst = director.last_burst  # before this action
+        self._director = director
+        self._moment = moment
 
     def text(self, name: str, **values: Any) -> str:
         """A text of the section `action`, in the page's language."""
-        return self.texts(f"action.{name}", **values)
+        return self.texts(self._director.text_key(name), **values)
 
     def print(self, line: str) -> None:
         self._director.report_progress(self._moment, line)
@@ -149,7 +168,8 @@ class ActionContext:
         """Register a fault, and yield the function that repairs it. It runs once, at the latest at the end."""
         broken = (mend, node)
         self._director.kept.add(broken)
-        done, outage = threading.Event(), Outage(self._moment.id, time.time())
+        done = threading.Event()
+        outage = Outage(self._moment.id, time.time())
         self._director.outages.append(outage)
 
         def again() -> None:
@@ -163,19 +183,52 @@ class ActionContext:
             outage.to_s = time.time()
             again()
 
-    def rehearse(self, updates: int, over_s: float, batch: int, poll: str = "") -> dict[str, Any]:
+    def burst(self, over_s: float, ballot: Ballot | None = None, opened_ms: int | None = None) -> dict[str, Any]:
+        """Send the burst whose figures the page shows, and return its certificate."""
+        director = self._director
+        director.last_burst = begun = LastBurst(self.goal, opened_ms)
+        certificate = self.rehearse(self.goal, over_s, BURST_BATCH, ballot)
+        accepted = certificate["acked"]
+        seconds = certificate["accept_seconds"]
+        if accepted:
+            director.note_burst(accepted, seconds)
+        repeats = self.cluster.repeats(certificate)
+        director.last_burst = replace(
+            begun, accepted=accepted, seconds=seconds, stored=certificate["stored"], repeats=repeats
+        )
+        return certificate
+
+    def compare_all(self) -> dict[str, Any]:
+        """The result of `ledger --json`, which covers every event that was accepted before."""
+        began_ms = now_ms()
+        report = self.cluster.ledger(self.print_step)
+        if report["verdict"]["outcome"] == Outcome.PROVED.value:
+            self.coverage.note_comparison(0, began_ms)
+        return report
+
+    def rehearse(self, updates: int, over_s: float, batch: int, ballot: Ballot | None = None) -> dict[str, Any]:
         """Send a burst, and return its certificate, which names this page's faults during the burst."""
         self.wait_for_collector()
-        certificate = self.cluster.burst(updates, over_s, batch, self.print_step, poll)
-        began_s, faults = datetime.fromisoformat(certificate["started"]).timestamp(), dict[str, float]()
-        for outage in self._director.outages:
-            took_s = certificate["accept_seconds" if outage.action in COLLECTOR_FAULTS else "stored_seconds"] or 0
-            overlap_s = round(min(outage.to_s, began_s + took_s) - max(outage.from_s, began_s), 1)
-            if overlap_s > 0:
-                faults[outage.action] = faults.get(outage.action, 0) + overlap_s
+        is_for_audience = bool(ballot and ballot.choices)  # the steps of a rehearsal speak of events and connections
+        say = _ignore if is_for_audience else self.print_step
+        with self.coverage.rehearsing():
+            certificate = self.cluster.burst(updates, over_s, batch, say, ballot)
+        faults = self._faults_during(certificate)
         if faults:
             self.cluster.record_faults(certificate["run"], faults)
         return certificate | {"faults": faults}
+
+    def _faults_during(self, certificate: dict[str, Any]) -> dict[str, float]:
+        """Action → the seconds for which its fault has delayed a rehearsal."""
+        began_s = datetime.fromisoformat(certificate["started"]).timestamp()
+        faults: dict[str, float] = {}
+        for outage in self._director.outages:
+            delayed = "accept_seconds" if outage.action in COLLECTOR_FAULTS else "stored_seconds"
+            ended_s = began_s + (certificate[delayed] or 0)
+            overlap_s = round(min(outage.to_s, ended_s) - max(outage.from_s, began_s), 1)
+            if overlap_s > 0:
+                faults[outage.action] = faults.get(outage.action, 0) + overlap_s
+        return faults
 
     @contextmanager
     def lasting_change(self, mend: str, node: str) -> Iterator[None]:
@@ -213,7 +266,8 @@ class ActionContext:
     def wait_for_burst(self) -> None:
         """Wait until a burst that has just started sends updates, since an earlier fault would make it fail."""
         self.print_step("waiting for the burst")
-        until, first = deadline(START_TIMEOUT_S), None
+        until = deadline(START_TIMEOUT_S)
+        first = None
         while self._director.sends() and time.monotonic() < until:
             counter = self.snapshot().counter  # its rate may still be that of the last burst
             if first is None:

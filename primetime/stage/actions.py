@@ -9,17 +9,17 @@ from primetime.core.texts import ENGLISH
 from primetime.stage.act import Action, ActionContext
 from primetime.stage.certificate_summary import require_complete, require_passed, summary
 from primetime.stage.scale_actions import add_collector, fill_disk, remove_collector, reset
+from primetime.workflows.control.cluster_control import Ballot
 
 UNPLUGGED_S, DEAD_S = 8.0, 3.0  # long enough to see the effect
 BURST_S = 5.0
 VOTES, VOTE_S = 2_000, 10.0
-COUNTED_S = 30.0
+COUNTED_S = 30.0  # until Redis must have counted so many votes:
+COUNTED_VOTES = 100_000
 
 
 def burst(act: ActionContext) -> str:
-    certificate = act.rehearse(act.goal, BURST_S, 10)
-    if certificate["acked"]:
-        act.note_burst(certificate["acked"], certificate["accept_seconds"])
+    certificate = act.burst(BURST_S)
     sent = act.text("burst_sent", updates=act.text("updates", count=act.goal), seconds=BURST_S)
     return require_passed(certificate, f"{sent} {summary(certificate, act.texts)}")
 
@@ -27,23 +27,27 @@ def burst(act: ActionContext) -> str:
 def vote(act: ActionContext) -> str:
     """Each run uses a new poll, since repeated votes of the same phones would not change an old one."""
     poll = f"vote-{time.strftime('%H%M%S')}"
-    certificate = act.rehearse(VOTES, VOTE_S, 1, poll)
+    certificate = act.rehearse(VOTES, VOTE_S, 1, Ballot(poll))
     sent = act.text("votes_sent", count=VOTES, seconds=VOTE_S)
     line = require_passed(certificate, f"{sent} {summary(certificate, act.texts)}")
     if not act.cluster.nodes("redis"):
         return line
-
-    def counted() -> bool:
-        return sum(act.cluster.votes(poll).values()) >= int(certificate["acked"])
-
-    act.wait(counted, "waiting for Redis to count all votes", COUNTED_S)
+    wait_for_tally(act, poll, certificate["acked"])
     tally = act.cluster.votes(poll)
     if sum(tally.values()) > certificate["acked"]:
         raise NotAsDeclared(f"{line} {act.text('too_many_votes', count=sum(tally.values()))}")
     leader, most = max(tally.items(), key=lambda choice: choice[1])
-    phones, seconds = act.text("phones", count=certificate["acked"]), certificate["accept_seconds"]
+    phones = act.text("phones", count=certificate["acked"])
+    seconds = certificate["accept_seconds"]
     voted = act.text("voted", phones=phones, seconds=seconds, leader=leader.upper(), count=most)
     return f"{voted} {act.text('missing', count=certificate['missing'])}"
+
+
+def wait_for_tally(act: ActionContext, poll: str, votes: int) -> None:
+    def is_counted() -> bool:
+        return sum(act.cluster.votes(poll).values()) >= votes
+
+    act.wait(is_counted, "waiting for Redis to count all votes", COUNTED_S * max(1, votes / COUNTED_VOTES))
 
 
 def kill_collector(act: ActionContext) -> str:
@@ -103,7 +107,7 @@ def verify(act: ActionContext) -> str:
 
 
 def count(act: ActionContext) -> str:
-    report = act.cluster.ledger(act.print_step)
+    report = act.compare_all()
     compared = sum(run["acked"] for run in report["runs"])
     line = act.text("compared", ids=act.text("ids", count=compared), count=len(report["runs"]))
     return require_complete(report, line, act.texts)

@@ -40,6 +40,7 @@ PAGES = {
     "/storage.js": ("storage.js", "text/javascript"),
     "/felt.js": ("felt.js", "text/javascript"),
     "/fit.js": ("fit.js", "text/javascript"),
+    "/figures.js": ("figures.js", "text/javascript"),
     "/polls.js": ("polls.js", "text/javascript"),
     "/map.js": ("map.js", "text/javascript"),
     "/icon.svg": ("icon.svg", "image/svg+xml"),
@@ -56,13 +57,22 @@ class Stage:
     """The application. Setting `ends` closes all streams, which would otherwise keep the server running."""
 
     def __init__(self, watch: Poller, director: Director, audience: Audience | None = None) -> None:
-        self.watch, self.director, self.audience = watch, director, audience
+        self.watch = watch
+        self.director = director
+        self.audience = audience
         self.ends = asyncio.Event()
         self.secure_url = ""  # of the voting page with HTTPS
         self.recording = Recording()
         self._latest: tuple[float, bytes] = (-1.0, b"")
-        director.snapshot, director.looking, director.reset_counts = watch.snapshot, watch.looking, watch.reset_counts
-        director.note_burst, director.texts = watch.note_burst, watch.billing.brand.texts
+        director.snapshot = watch.snapshot
+        director.looking = watch.looking
+        director.reset_counts = watch.reset_counts
+        director.note_burst = watch.note_burst
+        director.texts = watch.billing.brand.texts
+        watch.coverage = director.coverage
+        watch.last_burst = lambda: director.last_burst
+        if audience:
+            audience.note_saved = director.coverage.note_event
         watch.billing.brand.logo_url()  # fails now, and not in a browser
 
     def app(self, hosts: Collection[str], token: str) -> ASGIApp:

@@ -27,11 +27,11 @@ def bill(topology: Topology) -> dict[str, str]:
 
 def price_of(topology: Topology) -> str:
     """A short summary of the prices."""
-    cloud, is_own = _priced(topology)
-    least, most = (_money(_sizes(cloud, most=most), cloud, topology.brand.texts) for most in (False, True))
+    cloud, _ = _priced(topology)
     texts = topology.brand.texts
-    summary = texts("live.price", least=least, most=most)
-    return summary if is_own else texts("live.price_on_ec2", price=summary)
+    least = _money(_sizes(cloud, most=False), cloud, texts)
+    most = _money(_sizes(cloud, most=True), cloud, texts)
+    return texts("live.price_on_ec2", price=texts("live.price", least=least, most=most))
 
 
 def capacity(topology: Topology) -> tuple[dict[str, Any], ...]:

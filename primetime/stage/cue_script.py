@@ -19,11 +19,12 @@ class Cue:
 
 
 CUES = (
-    Cue(60, "First question", "b"),
-    Cue(150, "Viewers vote", "v"),
+    Cue(60, "Everybody votes", "b"),
+    Cue(150, "More phones vote", "v"),
     Cue(240, "The store fails", "u"),
     Cue(360, "A collector fails", "k"),
     Cue(480, "Is anything missing?", "c"),
+    Cue(540, "The winner", "e"),
 )
 
 

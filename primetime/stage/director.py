@@ -15,12 +15,13 @@ from typing import Any
 
 from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
-from primetime.core.texts import ENGLISH
+from primetime.core.texts import ENGLISH, catalogue
 from primetime.stage.act import Action, ActionContext, Cluster, Outage, StageEnds
 from primetime.stage.actions import ACTIONS
+from primetime.stage.coverage import Coverage
 from primetime.stage.cue_script import now_ms
 from primetime.workflows.control.session_state import PendingRepair, StateFile
-from primetime.workflows.control.snapshot import ActionState, Snapshot
+from primetime.workflows.control.snapshot import ActionState, LastBurst, Snapshot
 
 SENDING = ("burst", "vote")
 
@@ -34,8 +35,15 @@ class Director:
         kept: StateFile,
         goal: int,
         moments: Sequence[Action] = ACTIONS,
+        *,
+        is_demo: bool = False,
     ) -> None:
-        self.cluster, self.kept, self.goal = cluster, kept, goal
+        self.cluster = cluster
+        self.kept = kept
+        self.goal = goal
+        self._is_demo = is_demo
+        self.coverage = Coverage()
+        self.last_burst: LastBurst | None = None
         self.ending = threading.Event()
         self.snapshot: Callable[[], Snapshot] = _no_snapshot
         self.looking: Callable[[], Any] = _nobody
@@ -48,6 +56,11 @@ class Director:
         self._threads: dict[str, threading.Thread] = {}
         self._lock = threading.Lock()
 
+    def text_key(self, name: str) -> str:
+        """The key of an action's text. A demo's bursts are votes, so some of its texts differ."""
+        own = f"demo.{name}"
+        return own if self._is_demo and own in catalogue(ENGLISH.language) else f"action.{name}"
+
     def states(self) -> list[ActionState]:
         """The states of all buttons, with the reason why each is disabled."""
         with self._lock:
@@ -55,7 +68,7 @@ class Director:
         return [
             replace(
                 state,
-                name=self.texts.get(f"action.{state.id}", state.name),
+                name=self.texts.get(self.text_key(state.id), state.name),
                 line="" if state.state == "ready" and self.texts != ENGLISH else state.line,  # an English tooltip
                 refused=self.refused(state.id),
                 hidden=bool(self._obstacle(self._moments[state.id])),
@@ -103,11 +116,11 @@ class Director:
         with self._lock:
             why = self.refused(moment_id) or (busy and self.texts("action.other_command", command=busy))
             if why or self.ending.is_set():
-                name, why = self.texts.get(f"action.{moment.id}", moment.name), why or self.texts("action.is_stopping")
+                name = self.texts.get(self.text_key(moment.id), moment.name)
+                why = why or self.texts("action.is_stopping")
                 raise PrimetimeError(self.texts("action.not_possible", name=name, why=why))
-            self._set(
-                moment, "running", moment.line if self.texts == ENGLISH else self.texts("action.working"), now_ms()
-            )
+            first_line = moment.line if self.texts == ENGLISH else self.texts("action.working")
+            self._set(moment, "running", first_line, now_ms())
             thread = threading.Thread(target=self._run, args=(moment,), name=moment.id, daemon=True)
             self._threads[moment_id] = thread
         thread.start()
@@ -133,6 +146,8 @@ class Director:
         """Reset all idle buttons, and forget results of checks and counts."""
         self.kept.prove({}, 0)
         self.reset_counts()
+        self.last_burst = None
+        self.coverage.note_comparison(0, now_ms())
         with self._lock:
             for moment in self._moments.values():
                 if self._states[moment.id].state != "running":

@@ -77,7 +77,11 @@ class Audience:
         room: Room | None = None,
     ) -> None:
         self._room = room or Room(show, LETTERS)
-        self._show, self.collectors, self._clock, self._headers = show, list(collectors), clock, headers
+        self._show = show
+        self.collectors = list(collectors)
+        self._clock = clock
+        self._headers = headers
+        self.note_saved: Callable[[], None] = lambda: None
         self._turn = itertools.count()
         self._phones, self._addresses, self._all = map(Allowance, (PHONE_PER_S, ADDRESS_PER_S, ALL_PER_S))
         self._changed, self._in_flight, self._is_paused = threading.Condition(), 0, False
@@ -129,6 +133,8 @@ class Audience:
             connection = http_client.Connection(host, port, timeout=stretch(RESPONSE_TIMEOUT_S))
             try:
                 status, sentence = connection.post_events(b"[%b]" % events, self._headers())
+                if status == 204:
+                    self.note_saved()
                 return VoteResponse(status, sentence, int(self._clock() * 1000))
             except (OSError, http.client.HTTPException):
                 continue

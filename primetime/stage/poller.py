@@ -21,6 +21,7 @@ from primetime.core.texts import Texts
 from primetime.inventory.model import Inventory
 from primetime.machines.local import expiry
 from primetime.stage import clip
+from primetime.stage.coverage import Coverage
 from primetime.stage.cue_script import Script
 from primetime.stage.rate_window import WINDOW_S, Window
 from primetime.stage.room import Room
@@ -30,6 +31,7 @@ from primetime.workflows.control.snapshot import (
     Clients,
     Counter,
     Curve,
+    LastBurst,
     Node,
     Poll,
     Proof,
@@ -96,6 +98,7 @@ class Billing:
     capacity: tuple[Mapping[str, Any], ...] = ()
     brand: Brand = field(default_factory=Brand)
     polls: Mapping[str, PollSpec] = field(default_factory=dict)
+    commands: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def goal(self) -> int:
@@ -128,6 +131,8 @@ class Poller:
         self._best = 0
         self._burst: tuple[int, float] | None = None
         self.room: Room | None = None
+        self.coverage = Coverage()
+        self.last_burst: Callable[[], LastBurst | None] = lambda: None
         specs = {**clip.specs(billing.brand.texts), **billing.polls}
         self._polls = {
             name: {"question": spec.question, "choices": [*spec.choices.items()]} for name, spec in specs.items()
@@ -199,7 +204,7 @@ class Poller:
                 counted=self._counts_trouble or self.readers.counts.counted,
                 behind_s=round(behind, 1) if behind > RETRY_S + COUNTS_S else 0.0,
             ),
-            proof=replace(self._proof, waiting=waiting),
+            proof=replace(self._proof, waiting=waiting, uncompared=not self.coverage.is_whole),
             nodes=tuple(replace(node, verified=verified.get(node.name)) for node in self._nodes),
             queues=self._queues,
             accepted=self._accept_rates(now),
@@ -218,6 +223,8 @@ class Poller:
             clients=self._clients,
             room=self.room.on_screen() if self.room else None,
             polls=self._polls,
+            last_burst=self.last_burst(),
+            commands=self.billing.commands,
         )
 
     def _accept_rates(self, now: float) -> dict[str, int | None]:
@@ -259,7 +266,9 @@ class Poller:
             self._counts_trouble, self._answered = str(error), frozenset()
             self._pause()
             return
-        self._window.add(now := time.monotonic(), counted.total)
+        now = time.monotonic()
+        self.coverage.note_reading(counted.total)
+        self._window.add(now, counted.total)
         self._counted_s = now  # afterwards, so that no snapshot calls an old total current
         self._first = counted.total if self._first is None else min(self._first, counted.total)
         self._best = max(self._best, self._window.within(self._counted_s))

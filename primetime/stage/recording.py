@@ -20,7 +20,7 @@ from primetime.stage import pages
 
 EVERY_MS = 500
 MAX_FRAMES = 16_000  # over two hours of constant changes; then the older half is reduced
-OWN = ("health", "vote_at", "next", "price", "cost", "capacity", "expires_ms")  # excluded keys
+OWN = ("health", "vote_at", "next", "price", "cost", "capacity", "expires_ms", "commands")  # excluded keys
 
 _LINKS = re.compile(r"^import .*\n|^export ", re.MULTILINE)  # between the page's scripts
 _POLICY = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
@@ -98,7 +98,7 @@ def html(recording: Recording, brand: Brand | None = None) -> bytes:
     page, style = read("stage.html"), read("stage.css") + read(pages.BRAND_CSS)
     # `<` is escaped, so that no string can end the script element
     changes = orjson.dumps(recording.changes()).decode().replace("<", "\\u003c")
-    names = ("texts.js", "map.js", "storage.js", "felt.js", "fit.js", "polls.js", "stage.js")
+    names = ("texts.js", "map.js", "storage.js", "felt.js", "fit.js", "figures.js", "polls.js", "stage.js")
     texts, path_map, *scripts = (_LINKS.sub("", read(name)) for name in names)
     exports = "{ PathMap, element, isHidden }"
     scoped = f"const {exports} = (() => {{\n{path_map}\nreturn {exports}\n}})()"

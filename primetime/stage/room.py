@@ -30,7 +30,7 @@ REDIS_S, HBASE_S, TIMEOUT_S = 0.25, 2.0, 2.0
 
 
 class Room:
-    """Its methods return the last reading at once, and start the next one.
+    """Its methods return the last reading at once, and start the next one. Simulated phones vote only if it `is_demo`.
 
     An opening voids earlier votes, so a room whose page can open polls `needs_opening` before it takes any.
     """
@@ -45,11 +45,13 @@ class Room:
         needs_opening: bool = False,
         is_demo: bool = False,
     ) -> None:
-        self.show, self.specs, self._is_demo = show, specs, is_demo
+        self.show = show
+        self.specs = specs
+        self.is_demo = is_demo
         self._voting_states = ("open", "closing") if needs_opening else ("unopened", "open", "closing")
         self._from_redis: Records = {}
         self._from_hbase: Records = {}
-        self._votes: dict[str, dict[str, int]] = {}
+        self._votes: dict[tuple[str, int], dict[str, int]] = {}  # (poll, round) → choice → votes
         self._readers = [_Reader(lambda: self._read_redis(client), REDIS_S)] if client else []
         self._readers += [_Reader(lambda: self._read_hbase(hbase), HBASE_S)] if hbase else []
 
@@ -69,13 +71,18 @@ class Room:
         return all(poll.state(now_ms()) in self._voting_states for poll in self._polls() if poll.name == name)
 
     def takes_invented_votes(self) -> bool:
-        return self._is_demo and self.current().state(now_ms()) == "open"
+        return self.is_demo and self.current().state(now_ms()) == "open"
+
+    def is_open(self, poll: Poll) -> bool:
+        """Whether this round of a poll is the current one, and open."""
+        current = self.current()
+        return (current.name, current.round) == (poll.name, poll.round) and current.state(now_ms()) == "open"
 
     def answer(self, *, has_token: bool) -> dict[str, Any]:
         """The current poll, as collectors serve it. It stays readable while they are down."""
         poll = self.current()
         poll = replace(poll, spec=replace(poll.spec, preview=True))  # the room reads the question before the opening
-        answer = poll.answer(now_ms(), self._votes.get(poll.name), has_token=has_token)
+        answer = poll.answer(now_ms(), self._votes.get((poll.name, poll.round)), has_token=has_token)
         takes_votes = answer["state"] in self._voting_states
         hidden = {"votes": None} if answer["state"] == "unopened" and not takes_votes else {}  # the opening voids them
         return {**answer, **hidden, "takes_votes": takes_votes, "takes_invented_votes": self.takes_invented_votes()}
@@ -85,9 +92,17 @@ class Room:
 
         A list of choices shows its counts, as in version 0.3.0.
         """
-        answer, spec = self.answer(has_token=True), self.current().spec
+        answer = self.answer(has_token=True)
+        poll = self.current()
+        spec = poll.spec
         is_shown = spec.is_plain or spec.counts == LIVE or answer["state"] in ("closed", "final")
-        return answer | {"total": sum((answer["votes"] or {}).values()), "votes": answer["votes"] if is_shown else None}
+        votes = answer["votes"]
+        return answer | {
+            "total": sum(votes.values()) if votes else 0,
+            "votes": votes if is_shown else None,
+            "is_demo": self.is_demo,
+            "is_complete": bool(poll.result and not poll.result.reservations),
+        }
 
     def _polls(self) -> list[Poll]:
         for reader in self._readers:
@@ -99,7 +114,8 @@ class Room:
         self._from_redis = in_redis.read(client, self.show)
         poll = self.current()
         counts = client.hmget(vote_keys(self.show, poll.name)[1], list(poll.spec.choices))
-        self._votes = {poll.name: {choice: int(n or 0) for choice, n in zip(poll.spec.choices, counts, strict=True)}}
+        votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
+        self._votes = {(poll.name, poll.round): votes}
 
     def _read_hbase(self, hbase: Hbase) -> None:
         self._from_hbase = in_hbase.read(hbase, self.show)

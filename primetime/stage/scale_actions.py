@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 
 from primetime.core.errors import NotAsDeclared
-from primetime.stage.act import ActionContext
+from primetime.stage.act import BURST_BATCH, ActionContext
 from primetime.stage.certificate_summary import require_complete, require_passed, summary
 
 FULL_S, UNFELT_S = 8.0, 40.0  # after the first refused request, and without any request
@@ -24,10 +24,10 @@ def add_collector(act: ActionContext) -> str:
         act.note_verified(node)
         act.wait(lambda: act.cluster.accepts(node), f"waiting for {node}")
         before = act.cluster.accepted(node)
-        certificate = act.cluster.burst(SHARED, SHARED_S, 10, act.print_step)
+        certificate = act.rehearse(SHARED, SHARED_S, BURST_BATCH)
         took = act.cluster.accepted(node) - before
     steps = ", ".join(act.text(f"step_{what}", seconds=lasted) for what, lasted in made["seconds"].items())
-    added = act.text("added", node=node, steps=steps, count=took, updates=act.text("updates", count=SHARED))
+    added = act.text("added", node=node, steps=steps, count=took, updates=act.texts("action.updates", count=SHARED))
     line = f"{added} {summary(certificate, act.texts)}"
     if not took:
         raise NotAsDeclared(line)
@@ -39,7 +39,7 @@ def remove_collector(act: ActionContext) -> str:
     act.print(act.text("draining", node=node))
     drained_s = act.cluster.remove(node, act.print_step)
     act.mark_repaired("remove", node)
-    report = act.cluster.ledger(act.print_step)
+    report = act.compare_all()
     return require_complete(report, act.text("removed", node=node, seconds=drained_s), act.texts)
 
 
@@ -75,7 +75,9 @@ def reset(act: ActionContext) -> str:
         act.mark_repaired("remove", node)
     act.forget_results()
     seeded = report["seeded"]
-    state = f": {act.text('updates', count=seeded['updates'])}, sha256 {seeded['sha256'][:12]}…" if seeded else ""
+    state = (
+        f": {act.texts('action.updates', count=seeded['updates'])}, sha256 {seeded['sha256'][:12]}…" if seeded else ""
+    )
     line = act.text("restored", seconds=time.monotonic() - began) + state
     if report["beside"]:
         beside = ", ".join(f"{what} ({number:,})" for what, number in report["beside"].items())

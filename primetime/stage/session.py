@@ -63,7 +63,7 @@ def serve(topology: Topology, options: StageOptions, reporter: Reporter, on_read
     """Serve the page, and repair all injected faults at the end."""
     scale = options.scale or provider_for(topology).burst_scale
     inventory = live(topology)
-    shared = (own_address() if options.share == "" else options.share) if options.share is not None else ""
+    shared = _shared_address(options)
     proved = StateFile.proved_of(topology.name)
     if not options.attend and page_process.background_process(topology.name).end():
         reporter.print("stopped the live page that `demo` had started; this one replaces it")
@@ -73,13 +73,23 @@ def serve(topology: Topology, options: StageOptions, reporter: Reporter, on_read
         if port is None:  # the address of --public leads to a fixed port
             port = PORT if options.public else background.free_port(PORT)
         listens = [block.enter_context(listening(where, port)) for where in addresses if where]
-        public = (
-            PublicAddress(options.public, _certificate(topology, options.public, reporter)) if options.public else None
+        public = None
+        if options.public:
+            public = PublicAddress(options.public, _certificate(topology, options.public, reporter))
+        origin = options.public or f"http://{shared}:{port}"
+        vote_at = f"{origin}/vote" if shared else ""
+        billing = Billing(
+            topology=topology.name,
+            show=_show_on_air(topology, datetime.now(UTC)),
+            scale=scale,
+            vote_at=vote_at,
+            price=price_of(topology),
+            cost=bill(topology),
+            capacity=capacity(topology),
+            brand=topology.brand,
+            polls=topology.poll_specs,
+            commands=commands_for_hints(topology, vote_at, is_in_background=options.attend),
         )
-        vote_at = f"{options.public or f'http://{shared}:{port}'}/vote" if shared else ""
-        name, show = topology.name, _show_on_air(topology, datetime.now(UTC))
-        prices = price_of(topology), bill(topology), capacity(topology)
-        billing = Billing(name, show, scale, vote_at, *prices, topology.brand, topology.poll_specs)
         kept = StateFile(topology.name)
         if options.proved and not provider_for(topology).obstacles().converge:  # processes are not verified
             proved = {node.name: () for node in topology.nodes}, now_ms()
@@ -87,6 +97,24 @@ def serve(topology: Topology, options: StageOptions, reporter: Reporter, on_read
         if options.attend:
             block.enter_context(background.attending(topology.name, url(listens)))
         _serve(inventory, billing, listens, public, kept, reporter, on_ready)
+
+
+def _shared_address(options: StageOptions) -> str:
+    """The address on which the page also listens; empty without `--share`."""
+    if options.share is None:
+        return ""
+    return options.share or own_address()
+
+
+def commands_for_hints(topology: Topology, vote_at: str, *, is_in_background: bool) -> dict[str, str]:
+    """`Snapshot.commands`, for the way in which the demo was started."""
+    started = launcher.current(topology.given)
+    commands = {"delete": started.delete(), "expire": started.restart_with("--expires", "2h")}
+    if not launcher.phones_can_open(vote_at):
+        commands["share"] = started.let_phones_in()
+        if started.holds_terminal and not is_in_background:
+            commands["stop"] = "Ctrl-C"
+    return commands
 
 
 def url(listens: list[socket.socket]) -> str:
@@ -137,7 +165,8 @@ def _serve(
     audience = Audience(billing.show, collectors, headers=signed, room=room)
     voters = audience if billing.vote_at or cluster.local else None
     control = partial(PollControl, lambda: live(cluster.inventory.topology), billing.show)
-    director = Director(cluster, kept, billing.goal, with_poll_actions(room, audience, control))
+    actions = with_poll_actions(room, audience, control)
+    director = Director(cluster, kept, billing.goal, actions, is_demo=room.is_demo)
     for mend, node in director.repair_all():
         reporter.print(f"repaired a fault left by an earlier live page: {mend} {node}")
     watch = Poller(

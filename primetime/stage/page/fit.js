@@ -1,6 +1,6 @@
 // Shrinks text that would be cut off. Its length depends on the customer's names and on the language.
 
-const LINES = "h1, #since, #age, .host b, .host > .more, #felt figcaption, #felt p"
+const LINES = "h1, .crowded .of > p:not(#counted), #since, #age, .host b, .host > .more, #felt figcaption, #felt p"
 const BLOCKS = ".poll, #board, #told"
 const SMALLEST = 0.35
 const fitted = new WeakMap() // element → the text and the room that it was fitted to

@@ -114,8 +114,16 @@ export class PathMap {
     }
     this.flows.setAttribute("viewBox", `0 0 ${frame.width} ${frame.height}`)
     reuse(this.flows, parts)
-    this.places.querySelector(".phones .rate").textContent = rates.all ? per(rates.all) : t("map.idle")
+    this.places.querySelector(".phones .rate").textContent = rates.all ? per(rates.all) : withoutRate(snapshot)
   }
+}
+
+// Only collectors see the phones, so "idle" needs an answer from each.
+function withoutRate({ nodes, accepted, refusing, moments }) {
+  const isAway = (node) => node.state !== "up" || accepted?.[node.name] === null || refusing?.includes(node.name)
+  if (!nodes.some((node) => node.kind === "collector" && isAway(node))) return t("map.idle")
+  const isSending = moments.some(({ id, state }) => ["burst", "vote"].includes(id) && state === "running")
+  return t(isSending ? "map.retrying" : "map.unknown")
 }
 
 // Every store on the map, and every sink that a shipper reports.

@@ -1,13 +1,15 @@
 // Draws polls: one in the panel beside the map, and the room's on the whole screen.
 
+import { isRunning } from "/figures.js"
 import { element } from "/map.js"
-import { number, t } from "/texts.js"
+import { byId, number, t, text } from "/texts.js"
 
 const PANEL_LINES = 5
 const COLUMN_LIMITS = [10, 24] // the most choices in one column of the whole screen, and in two
 const HELD_MS = 10000 // another poll keeps the panel so long after its last vote
-const byId = (id) => document.getElementById(id)
 let lastCounts, countedMs = -Infinity, lastState
+
+export const admitsPhones = ({ vote_at, commands }) => Boolean(vote_at) && !commands?.share
 
 export function showPolls(now) {
   const { room, poll } = now // missing in recordings of earlier versions, like `polls`
@@ -17,20 +19,35 @@ export function showPolls(now) {
   const isDeclared = (name, show) => now.polls?.[name] && (!show || show === now.show)
   const isPreferred = isDeclared(room?.poll) && !isDeclared(poll?.name, poll?.show)
   const isWanted = room && (now.vote_at || isPreferred || room.state !== "unopened") && Math.abs(now.at_ms - countedMs) > HELD_MS
-  const own = room && { ...roomView(room, now), unverified: isRoom && poll.unverified }
-  const small = own && (!poll || isRoom || isWanted) ? own : poll && liveView(poll, now)
+  const own = room && { ...roomView(room, now), unverified: isRoom && poll.unverified, reach: reachOf(now) }
+  const small = own && (!poll || isRoom || isWanted || room.is_demo) ? own : poll && liveView(poll, now)
   drawPanel(small)
 
   const screen = byId("code"), name = screen.dataset.clipPoll
   const large = name ? liveView(poll?.name === name ? poll : { name, choices: [] }, now, true) : (own ?? small)
-  if (large) drawScreen(large, now.vote_at)
-  if (lastState && room?.state !== lastState && room?.state !== "unopened" && !document.querySelector("dialog[open]")) screen.showModal()
-  lastState = room?.state
+  if (large) drawScreen(large, now)
+  followState(screen, now)
+}
+
+// The poll takes the whole screen when it opens or closes. The vote of B or V begins on the main screen instead.
+function followState(screen, now) {
+  const state = now.room?.state
+  const hasChanged = lastState && state !== lastState && state !== "unopened"
+  const isSimulated = now.room?.is_demo && isRunning(now, "burst", "vote")
+  if (hasChanged && isSimulated && lastState === "final") screen.close()
+  if (hasChanged && !isSimulated && !document.querySelector("dialog[open]")) screen.showModal()
+  lastState = state
+}
+
+// In a demo's race, the length of the longest bar, which grows to 1 while the burst arrives.
+function reachOf(now) {
+  if (!now.room.is_demo) return undefined
+  return isRunning(now, "burst") ? Math.min(1, now.room.total / now.goal) : 1
 }
 
 // A view has a title, a state, and rows of [label, votes]. Secret votes are null, and only their total is known.
-function roomView({ poll, question, choices, votes, total, state, takes_votes }, now) {
-  return { title: question || pollName({ name: poll }, now), state: state === "unopened" && takes_votes === false ? "soon" : state, total, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
+function roomView({ poll, question, choices, votes, total, state, takes_votes, is_complete }, now) {
+  return { title: question || pollName({ name: poll }, now), state: state === "unopened" && takes_votes === false ? "soon" : state, total, is_complete, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
 }
 
 function liveView(poll, now, isOpen = false) {
@@ -54,24 +71,30 @@ function drawPanel(view) {
   const state = view && view.state !== "unopened" ? ` · ${t(`poll.${view.state}`)}` : ""
   const title = view?.title ?? t("live.no_votes"), note = view ? ` ${notes.join(", ")}${state}` : ""
   if (byId("poll-name").textContent !== title + note) byId("poll-name").replaceChildren(title, element("small", "soft", note))
-  drawRows(byId("choices"), largest(view?.rows ?? []), view?.rows ?? [])
+  drawRows(byId("choices"), largest(view?.rows ?? []), view?.rows ?? [], view?.reach)
 }
 
-function drawScreen({ title, state, rows, total = totalOf(rows) }, address) {
+function drawScreen({ title, state, rows, reach, is_complete, total = totalOf(rows) }, now) {
   const most = Math.max(...rows.map(([, votes]) => votes)), isFinal = state === "final"
   const isTie = most > 0 && rows.filter(([, votes]) => votes === most).length > 1
   const notes = [t(`poll.${state}`), state !== "soon" && t("live.votes", { count: total }), isFinal ? isTie && t("poll.tie") : most > 0 && t("poll.provisional")]
   byId("code").dataset.state = state
   byId("board-state").textContent = notes.filter(Boolean).join(" · ")
   byId("board-question").textContent = title
-  byId("invitation").hidden = !address || !["soon", "unopened", "open"].includes(state)
+  const winner = isFinal && most > 0 && !isTie && rows.find(([, votes]) => votes === most)[0]
+  text("board-winner", winner ? t("poll.wins", { name: winner }) : "")
+  text("board-proof", isFinal && is_complete ? t("poll.complete") : "")
+  const invites = ["soon", "unopened", "open"].includes(state)
+  byId("invitation").hidden = !invites || !admitsPhones(now)
+  byId("no-invitation").hidden = !invites
   const columns = COLUMN_LIMITS.filter((most) => rows.length > most).length + 1
   byId("code").dataset.columns = columns
   byId("code").style.setProperty("--rows", Math.ceil(rows.length / columns))
-  drawRows(byId("board-choices"), isFinal ? [...rows].sort(([, one], [, other]) => other - one) : rows, rows)
+  drawRows(byId("board-choices"), isFinal ? [...rows].sort(([, one], [, other]) => other - one) : rows, rows, reach)
 }
 
-function drawRows(list, lines, rows) {
+// Without a `reach`, a bar shows its share of all votes.
+function drawRows(list, lines, rows, reach) {
   const total = totalOf(rows), most = Math.max(0, ...rows.map(([, votes]) => votes))
   const isSecret = rows.some(([, votes]) => votes === null)
   const areLetters = rows.every(([label]) => /^[a-z]$/.test(label))
@@ -83,7 +106,8 @@ function drawRows(list, lines, rows) {
     item.querySelector(".choice").textContent = areLetters && label.length === 1 ? label.toUpperCase() : label
     item.querySelector(".users").textContent = isSecret ? "" : number.format(votes)
     item.querySelector(".part").textContent = isSecret ? "" : `${Math.round(share)} %`
-    item.querySelector(".bar i").style.width = `${share}%`
+    const length = reach && most ? Math.min(100, (100 * reach * votes) / most) : share
+    item.querySelector(".bar i").style.width = `${length}%`
   })
 }
 

@@ -1,17 +1,18 @@
 // The live page: shows snapshots, and handles keys and buttons. The token comes from the URL's fragment.
 
 import { showFelt } from "/felt.js"
+import { showFigures } from "/figures.js"
 import { fitTexts } from "/fit.js"
-import { showPolls } from "/polls.js"
+import { admitsPhones, showPolls } from "/polls.js"
 import { PathMap, element, isHidden } from "/map.js"
 import { readStored, writeStored } from "/storage.js"
-import { cause, number, t } from "/texts.js"
+import { ago, cause, number, t, text } from "/texts.js"
 
 const WHEN = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "medium", timeStyle: "medium" })
+const DAY = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "long", timeZone: "UTC" })
 const $ = (id) => document.getElementById(id)
-const still = matchMedia("(prefers-reduced-motion: reduce)")
 const POLL_ACTIONS = ["open", "close"] // their buttons are on the poll's screen
-const ON_POLL_SCREEN = ["open", "vote", "kill", "count", "close"]
+const ON_POLL_SCREEN = ["open", "burst", "vote", "kill", "count", "close"]
 const STALE_MS = 3000
 
 const token = (() => {
@@ -72,74 +73,28 @@ function show(now) {
   skewMs = now.at_ms - Date.now()
   document.body.classList.remove("waiting")
   const { title } = $("show").dataset
-  document.title = title || `${now.show} · primetime`
-  text("show", title || now.show)
-  const figure = headline(now)
-  count(figure)
-  text("goal", t("live.goal", { count: now.goal }))
-  text("scale", now.scale === 1 ? t("live.full_scale") : t("live.scale", { scale: String(now.scale) }))
-  const behind = now.counter.behind_s ? ` · ${ago(1000 * now.counter.behind_s)}` : ""
-  const { total, counted } = now.counter
-  const source = counted === "counted in Redis" ? t("live.counted_in_redis") : cause(counted, "live.no_counts")
-  // The collectors' own total is not shown, since a killed one takes its last counts with it.
-  text("since", (counted === "accepted" ? t("live.rate", { count: now.counter.rate }) : t("live.counted_since", { count: total, source })) + behind)
-  const percent = (updates) => Math.min(100, (100 * updates) / now.goal)
-  const part = percent(figure)
-  $("fill").style.width = `${part}%`
-  const best = now.counter.best ?? 0 // missing in recordings of earlier versions
-  const burst = best >= now.goal / 10
-  text("best", burst ? t("live.best", { count: best }) : "")
-  $("best-mark").hidden = !burst
-  $("best-mark").style.left = `max(0px, ${percent(best)}% - 3px)`
-  $("fill").parentElement.setAttribute("aria-valuenow", part.toFixed(0))
-  document.body.classList.toggle("reached", figure >= now.goal)
+  document.title = title || `${titleOf(now.show)} · primetime`
+  text("show", title || titleOf(now.show))
+  showFigures(now)
   curve(now.counter.history, now.goal / 5)
   showFelt(now.clients)
   map.show(now)
   showPolls(now)
   crowd(now.audience)
-  proof(now)
   moments(now.moments)
-  share(now.vote_at)
+  share(now)
   money(now)
   pairs($("health"), Object.entries(now.health ?? {}))
   clock()
 }
 
-// Writes the caption of the large number, and returns that number. After a burst its result stays.
-function headline({ counter: { last, best, rate, burst }, goal, moments }) {
-  const isQuiet = rate < goal / 1000
-  const hasResult = isQuiet && burst && !moments.some(({ id, state }) => id === "burst" && state === "running")
-  const isPast = isQuiet && best >= goal / 10 && last < best
-  text("hero-1", t(hasResult ? "live.burst_line_1" : "live.hero_line_1"))
-  text("hero-2", hasResult ? t("live.burst_line_2", { seconds: Math.round(10 * burst[1]) / 10 }) : t(isPast ? "live.best_line_2" : "live.hero_line_2"))
-  return hasResult ? burst[0] : isPast ? best : last
-}
-
-function text(id, words) {
-  const place = $(id)
-  if (place.textContent !== words) place.textContent = words
-}
-
-// The large number moves to its next value within one tick, instead of jumping.
-let shown = 0
-let goingFrom = 0
-let goingTo = 0
-let goingSince = 0
-
-function count(value) {
-  goingFrom = shown
-  goingTo = value
-  goingSince = performance.now()
-  if (still.matches) step(Infinity)
-  else requestAnimationFrame(step)
-}
-
-function step(now) {
-  const part = Math.min(1, Math.max(0, (now - goingSince) / 240))
-  shown = Math.round(goingFrom + (goingTo - goingFrom) * part)
-  text("last", number.format(shown))
-  if (part < 1) requestAnimationFrame(step)
+// Without a brand, quiz-20261121 is called "Quiz, 21 November 2026".
+function titleOf(show) {
+  const [, name, year, month, day] = show.match(/^(.+?)(?:-(\d{4})(\d\d)(\d\d))?$/)
+  const date = new Date(`${year}-${month}-${day}`)
+  const words = (isNaN(date) ? show : name).replace(/[-_]/g, " ")
+  const capitalized = words[0].toUpperCase() + words.slice(1)
+  return isNaN(date) ? capitalized : `${capitalized}, ${DAY.format(date)}`
 }
 
 function curve(history, most) {
@@ -174,28 +129,22 @@ function crowd(audience) {
   $("crowd-says").title = $("crowd-says").textContent
 }
 
-function proof(now) {
-  const { proof } = now
-  const known = proof.at_ms > 0
-  for (const name of ["sent", "stored", "duplicates", "waiting", "dead"]) text(name, known || name === "waiting" ? number.format(proof[name]) : "–")
-  const compared = proof.checked_ms > 0 || proof.missing > 0
-  const doubt = proof.trouble || proof.doubts?.[0] || "" // recordings of earlier versions have no doubts
-  const counted = proof.missing > 0 || !(doubt || proof.problems.length)
-  text("missing", known && compared && counted ? number.format(proof.missing) : "–")
-  const wrong = proof.missing > 0 || proof.problems.length > 0
-  document.querySelector(".proof").classList.toggle("wrong", wrong)
-  const fine = proof.comparing ? t("live.comparing") : !compared ? t("live.not_compared") : doubt ? t("live.not_proved") : proof.waiting ? t("live.none_so_far") : t("live.nothing_missing")
-  text("mark", !known ? "" : wrong ? `✕ ${proof.problems[0] ?? t("live.not_stored")}` : fine)
-  $("mark").title = proof.problems[0] ?? doubt
-}
-
-function share(address) {
-  document.body.classList.toggle("shared", Boolean(address))
-  if ($("scan").hidden === !address) return
-  $("scan").hidden = !address
-  if (address) import("/clip.js")
-  if (address) $("scan-code").src = $("large-code").src = "/vote.svg"
-  for (const place of document.querySelectorAll(".vote-at")) place.textContent = address.replace(/^\w+:\/+/, "")
+// A code is shown only if a phone can open its address. Otherwise the page names the command that lets phones in.
+function share(now) {
+  const hasCode = admitsPhones(now)
+  const command = now.commands?.share ?? ""
+  document.body.classList.toggle("shared", hasCode)
+  if (now.vote_at) import("/clip.js")
+  if (hasCode && $("scan").hidden) $("scan-code").src = $("large-code").src = "/vote.svg"
+  $("scan").hidden = !hasCode
+  text("vote-at", hasCode ? now.vote_at.replace(/^\w+:\/+/, "") : "")
+  for (const hint of document.querySelectorAll(".share-hint")) {
+    hint.hidden = !command
+    if (hint.querySelector("code").textContent === command) continue // or the presenter could not select it
+    hint.querySelector(".advice").textContent = t(now.commands?.stop ? "live.share_stop" : "live.share")
+    hint.querySelector("code").textContent = command
+    hint.querySelector(".address").hidden = !command.includes("ADDRESS")
+  }
 }
 
 // Prices: a summary on the page, all details in the drawer.
@@ -218,6 +167,7 @@ function moments(all) {
   const reset = all.find((moment) => moment.id === "reset")
   resettable(reset)
   pollButtons(ON_POLL_SCREEN.flatMap((id) => all.filter((moment) => moment.id === id && !moment.hidden && isOnPollScreen(id))))
+  endButton(all.find((moment) => moment.id === "close" && !moment.hidden))
   for (const part of document.querySelectorAll("[data-needs]")) part.hidden = isHidden(snapshot, part.dataset.needs)
   const now = all.filter((moment) => moment.key && !moment.hidden && !POLL_ACTIONS.includes(moment.id))
   const place = $("buttons")
@@ -243,8 +193,14 @@ function moments(all) {
   tell(all, signs)
 }
 
-// V belongs there only while its phones would vote in the poll on that screen.
-const isOnPollScreen = (id) => ON_POLL_SCREEN.includes(id) && (id !== "vote" || snapshot.room?.takes_invented_votes)
+// B and V belong there only on a demo, where they vote in the poll on that screen.
+const isOnPollScreen = (id) => ON_POLL_SCREEN.includes(id) && (!["burst", "vote"].includes(id) || snapshot.room?.is_demo)
+
+function endButton(close) {
+  $("end").hidden = !close || !snapshot.room?.is_demo
+  $("end").classList.toggle("idle", snapshot.room?.state !== "open")
+  $("end").setAttribute("aria-disabled", String(Boolean(close?.refused)))
+}
 
 function pollButtons(actions) {
   const list = $("board-buttons")
@@ -262,7 +218,7 @@ function tell(all, signs) {
   const ends = (moment) => (moment.state === "running" ? Infinity : moment.since_ms)
   const latest = begun.reduce((a, b) => (ends(b) > ends(a) || (ends(b) === ends(a) && b.began_ms > a.began_ms) ? b : a), begun[0])
   const beside = begun.filter((moment) => moment !== latest && ends(moment) >= latest.began_ms).sort((a, b) => b.began_ms - a.began_ms)[0]
-  const lines = refused ? [["", refusal.line]] : !latest ? [["", t("live.ready")]] : [beside, latest].filter(Boolean).sort((a, b) => a.began_ms - b.began_ms).map((moment) => [moment.key.toUpperCase() || moment.name, `${moment.line} ${signs[moment.state]}`])
+  const lines = refused ? [["", refusal.line]] : !latest ? [["", t(snapshot.room?.is_demo ? "live.ready_demo" : "live.ready")]] : [beside, latest].filter(Boolean).sort((a, b) => a.began_ms - b.began_ms).map((moment) => [moment.key.toUpperCase() || moment.name, `${moment.line} ${signs[moment.state]}`])
   text("board-line", refused ? refusal.line : isOnPollScreen(latest?.id) ? `${latest.line} ${signs[latest.state]}` : "")
   const words = JSON.stringify(lines)
   if ($("told").dataset.words === words) return
@@ -295,7 +251,7 @@ function clock() {
   if (!snapshot) return
   const { proof, next } = snapshot
   const words = []
-  if (proof.at_ms) words.push(t("live.ledger_read", { ago: ago(nowMs - proof.at_ms) }))
+  text("ledger-age", proof.at_ms ? t("live.ledger_read", { ago: ago(nowMs - proof.at_ms) }) : "")
   words.push(proof.checked_ms ? t("live.ids_compared", { ago: ago(nowMs - proof.checked_ms) }) : t("live.ids_not_compared"))
   if (snapshot.verified_ms && !recording) words.push(t("live.checks_run", { ago: ago(nowMs - snapshot.verified_ms) }))
   if (proof.trouble) words.push(t("live.error", { error: cause(proof.trouble, "map.no_response") }))  // last: a long one is cut off
@@ -314,13 +270,7 @@ function leaves(atMs, nowMs) {
   const left = atMs ? countdown(atMs - nowMs) : ""
   text("expiry", atMs ? t("live.expiry", { time: left }) : "")
   $("stay").hidden = !atMs
-  text("stay-says", atMs ? t("live.hosts_expire", { time: left }) : t("live.hosts_stay"))
-}
-
-function ago(ms) {
-  const seconds = Math.max(0, Math.round(ms / 1000))
-  const [each, unit] = seconds < 90 ? [1, "s"] : seconds < 5400 ? [60, "min"] : [3600, "h"]
-  return t("live.ago", { count: Math.round(seconds / each), unit })
+  text("stay-says", atMs ? t("live.hosts_expire", { time: left }) : snapshot.commands?.delete ? t("live.hosts_stay", snapshot.commands) : "")
 }
 
 function countdown(ms) {
@@ -541,6 +491,7 @@ document.addEventListener("keydown", (event) => {
 for (const change of ["fullscreenchange", "webkitfullscreenchange"]) document.addEventListener(change, raiseDialogs)
 addEventListener("resize", () => snapshot && showPolls(snapshot)) // WebKit keeps the old widths of unchanged texts
 $("open-drawer").addEventListener("click", KEYS.d)
+$("end").addEventListener("click", () => begin("close"))
 $("scan").addEventListener("click", KEYS.q)
 $("turn").addEventListener("click", KEYS.s)
 $("reset").addEventListener("click", reset)

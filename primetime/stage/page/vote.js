@@ -3,7 +3,7 @@
 import { clipQuestion, questionFields } from "/follow.js"
 import { allVotes, keepVote, lastVote, syncVotes } from "/own-votes.js"
 import { readStored, writeStored } from "/storage.js"
-import { t } from "/texts.js"
+import { t, text } from "/texts.js"
 
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 const MANY = 10 // with more choices, the buttons are smaller
@@ -89,28 +89,22 @@ function freePlaces(poll) {
 const nextPlace = (poll) => (poll.votes_per_viewer > 1 ? freePlaces(poll)[0] : 1)
 const isClosed = (poll) => ["closed", "final"].includes(poll.state)
 
-// A screen reader announces each change.
-function setText(id, text) {
-  const element = document.getElementById(id)
-  if (element.textContent !== text) element.textContent = text
-}
-
 function draw() {
   const poll = shownPoll(), own = votesIn(poll)
   const round = JSON.stringify([poll.poll, poll.opened_ms, poll.labels])
   if (choices.dataset.round !== round) {
     choices.dataset.round = round
     choices.classList.toggle("many", poll.choices.length > MANY)
-    setText("question", poll.question)
+    text("question", poll.question)
     choices.replaceChildren(...poll.choices.map((choice, index) => button(choice, poll.labels[index])))
   }
   const vote = own.find((each) => !isInTime(each, poll)) ?? own[own.length - 1] // "saved" only if all are
   const state = poll.state === "unopened" && !poll.takes_votes ? "soon" : poll.state === "closing" ? "open" : poll.state
   const invitation = lastVote(poll) ? "vote.again" : poll.votes_per_viewer > 1 ? "vote.choose_several" : "vote.choose"
-  setText("said", vote ? statusOf(vote, poll) : t(poll.takes_votes ? invitation : state === "soon" ? "poll.soon" : "poll.closed"))
+  text("said", vote ? statusOf(vote, poll) : t(poll.takes_votes ? invitation : state === "soon" ? "poll.soon" : "poll.closed"))
   const total = vote || !poll.takes_votes ? Object.values(poll.votes ?? {}).reduce((sum, count) => sum + count, 0) : 0
-  setText("state", t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : ""))
-  setText("note", noteOf(poll))
+  text("state", t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : ""))
+  text("note", noteOf(poll))
   drawChoices(poll, own, total)
 }
 
@@ -126,10 +120,12 @@ function drawChoices(poll, own, total) {
   const canVote = poll.takes_votes && nextPlace(poll)
   choices.classList.toggle("several", poll.votes_per_viewer > 1)
   choices.classList.toggle("decided", isClosed(poll))
+  if (winners.length && !choices.querySelector(".winner")) scrollTo(0, 0)
   poll.choices.forEach((choice, index) => {
     const row = choices.children[index], share = total ? (100 * poll.votes[choice]) / total : 0
     const given = own.filter(({ body }) => body.choice === choice), saved = given.filter((vote) => isInTime(vote, poll)).length
     row.disabled = !canVote
+    row.style.order = winners.length ? -poll.votes[choice] : "" // the winner first
     row.setAttribute("aria-pressed", String(given.length > 0))
     row.classList.toggle("saved", saved > 0 && saved === given.length)
     row.classList.toggle("winner", winners.includes(choice))

@@ -6,7 +6,8 @@ import functools
 import http.client
 import time
 from collections.abc import Callable
-from typing import Any
+from contextlib import closing
+from typing import Any, NamedTuple
 
 import redis
 
@@ -15,6 +16,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
 from primetime.inventory.cluster_identity import ClusterIdentity
+from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
@@ -31,10 +33,19 @@ from primetime.workflows.changing import changing, check_fault
 from primetime.workflows.control import node_details
 from primetime.workflows.control.collector_metrics import read_state
 from primetime.workflows.control.own_commands import OwnCommands
+from primetime.workflows.control.repeats import count_repeats
 from primetime.workflows.policy import Overrides
 
 RESPONSE_TIMEOUT_S = 2.0
 MAX_COMPARED_RUNS = 20  # rehearsals to compare, 1 to 2 s each
+
+
+class Ballot(NamedTuple):
+    """The poll in which a burst votes. With `choices`, new viewers vote for these, and the first one wins."""
+
+    poll: str
+    choices: tuple[str, ...] = ()
+    show: str = ""  # by default that of rehearsals
 
 
 class ClusterControl:
@@ -68,13 +79,23 @@ class ClusterControl:
         return str(self._driver.ex_at_work() or "") if self._driver else ""
 
     def burst(
-        self, updates: int, over_s: float, batch: int, say: Callable[[str], None], poll: str = ""
+        self, updates: int, over_s: float, batch: int, say: Callable[[str], None], ballot: Ballot | None = None
     ) -> dict[str, Any]:
-        """Run a rehearsal, with votes only if a poll is given, and return its certificate."""
-        words = ["rehearse", "--updates", str(updates), "--in", f"{over_s:g}s", "--batch", str(batch), "--poll", poll]
+        """Run a rehearsal, with votes only if a ballot is given, and return its certificate."""
+        words = ["rehearse", "--updates", str(updates), "--in", f"{over_s:g}s", "--batch", str(batch)]
+        if ballot:
+            words += [f"--poll={ballot.poll}", f"--show={ballot.show}"]
+            words += [f"--choice={choice}" for choice in ballot.choices]
         certificate = self._command(words, say)
         self._show = certificate.get("show", self._show)
         return certificate
+
+    def repeats(self, certificate: dict[str, Any]) -> int:
+        """The number of a rehearsal's events that arrived again."""
+        if not certificate["duplicates"]:
+            return 0
+        with closing(hbase_of(self.inventory)) as hbase:
+            return count_repeats(hbase, certificate["show"], certificate["run"])
 
     def record_faults(self, run: str, faults: dict[str, float]) -> None:
         """Add deliberate faults to the certificate of a rehearsal."""

@@ -72,8 +72,9 @@ class Node:
 class Proof:
     """Totals of events.
 
-    - `sent`, `duplicates`: in rehearsals of this cluster, which number their updates
-    - `stored`, `dead`, `waiting`: of all events
+    - `sent`: in rehearsals of this cluster, which number their updates
+    - `duplicates`: repeats and other events of the show that arrived during these rehearsals
+    - `stored`, `dead`, `waiting`: of all events, with each repeat
     - `missing`: acknowledged, but neither stored nor waiting
     - `comparing`: sent in rehearsals that are not compared yet
     - `at_ms`: time of the last reading of the ledger; `checked_ms`: time of the last comparison of ids
@@ -91,6 +92,22 @@ class Proof:
     trouble: str = ""
     problems: tuple[str, ...] = ()
     doubts: tuple[str, ...] = ()  # reasons why the last comparison does not prove that nothing is missing
+    uncompared: bool = False  # events were accepted that no comparison has covered
+
+
+@dataclass(frozen=True)
+class LastBurst:
+    """The page's last burst. Its other figures are None until its ids are compared with the store.
+
+    `opened_ms` names the round of the room's poll in which it votes. `repeats` are its events that arrived again.
+    """
+
+    sent: int
+    opened_ms: int | None = None
+    accepted: int | None = None
+    seconds: float | None = None  # until the last one was accepted
+    stored: int | None = None
+    repeats: int | None = None
 
 
 @dataclass(frozen=True)
@@ -169,6 +186,8 @@ class Snapshot:
     - `verified_ms`: time of the last checks
     - `capacity`: all groups, from cost.py
     - `expires_ms`: time at which the hosts are deleted automatically
+    - `commands`: for hints, `delete` and `expire`. If no phone can open the voting page, also `share`, and `stop` if
+      that must come first
     """
 
     topology: str
@@ -196,6 +215,8 @@ class Snapshot:
     clients: Clients | None = None  # if pages send reports, and the topology has monitoring
     room: Mapping[str, Any] | None = None  # the poll of the voting page, as in GET /polls
     polls: Mapping[str, Any] = field(default_factory=dict)  # name → question, and choices as (choice, label)
+    last_burst: LastBurst | None = None
+    commands: Mapping[str, str] = field(default_factory=dict)
 
     def to_json(self) -> dict[str, Any]:
         return asdict(self)

@@ -109,6 +109,7 @@ class FakeCluster:
         self.beside: dict[str, int] = {}
         self.expires = True
         self.poll = ""
+        self.ballots = []
         self.counted: dict[str, int] = {}
         self.did: list[str] = []
         self.hold = threading.Event()
@@ -128,14 +129,18 @@ class FakeCluster:
     def running_command(self) -> str:
         return self.busy
 
-    def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, poll: str = "") -> dict[str, Any]:
+    def burst(self, updates: int, over_s: float, batch: int, say: ReportProgress, ballot=None) -> dict[str, Any]:
         self.did.append(f"burst {updates}")
-        self.poll = poll
+        self.poll = ballot.poll if ballot else ""
+        self.ballots.append(ballot)
         started = datetime.now(UTC).isoformat()
         say("sending")
         while self.hold.is_set() and not self.ended.wait(0.01):
             pass
-        return {"run": "01J", "started": started, **self.certificate}
+        return {"run": "01J", "started": started, "stored": self.certificate["acked"], **self.certificate}
+
+    def repeats(self, certificate):
+        return certificate.get("duplicates", 0)
 
     def record_faults(self, run, faults):
         self.faults[run] = faults

@@ -8,9 +8,10 @@ from pathlib import Path
 
 from primetime.core.brand import Brand
 from primetime.stage import pages
-from primetime.stage.actions import ACTIONS
 from primetime.stage.cost import bill
 from primetime.stage.cue_script import CUES, Cue, Script
+from primetime.stage.poll_actions import with_poll_actions
+from primetime.stage.room import Room
 from primetime.stage.session import upcoming
 from primetime.topology import load
 from primetime.workflows.control.snapshot import Next
@@ -68,7 +69,7 @@ def test_without_a_script_it_counts_down_to_the_broadcast() -> None:
 
 
 def test_every_cue_has_a_key_that_is_a_moment_s() -> None:
-    assert {cue.key for cue in CUES} <= {moment.key for moment in ACTIONS}
+    assert {cue.key for cue in CUES} <= {moment.key for moment in with_poll_actions(Room("quiz", {}), None, None)}
     assert [cue.after_s for cue in CUES] == sorted(cue.after_s for cue in CUES)
 
 

@@ -4,11 +4,13 @@ import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from itertools import pairwise
 from types import SimpleNamespace
 
 import pytest
 
 from primetime.core.event import ulid
+from primetime.shows.polls import lifecycle
 from primetime.stage import actions
 from primetime.stage.cue_script import now_ms
 from primetime.stage.director import Director
@@ -17,7 +19,7 @@ from primetime.stage.poll_actions import with_poll_actions
 from primetime.stage.room import Room
 from primetime.workflows.control.session_state import StateFile
 from tests.support.hbase.memory_hbase import ReadHbase
-from tests.support.polls import SPEC, Operator, ballot
+from tests.support.polls import SPEC, Operator, ballot, order
 from tests.support.servers.stage import FakeCluster
 from tests.support.shipping import SHOW
 from tests.support.waiting import wait_for
@@ -40,17 +42,22 @@ class Page:
         self.hbase, self.requests, self.statuses, self.may_answer = ReadHbase(), 0, [], threading.Event()
         self.may_answer.set()
         operator = Operator(None, self.hbase)
+
+        def open_poll(again):
+            if again:
+                return lifecycle.open_again(*operator.load(), SPEC, order(now_ms() + 2))
+            return operator.open(now_ms())
+
         control = SimpleNamespace(
-            open=lambda: operator.open(now_ms()),
+            open=open_poll,
             close=lambda: operator.close(now_ms() + 1),
             result=lambda _: operator.result(),
         )
         room = Room(SHOW, {"final": SPEC}, hbase=self.hbase, needs_opening=True, is_demo=is_demo)
         self.audience, cluster = Audience(SHOW, [address], room=room), FakeCluster()
-        cluster.counted = {"a": cluster.certificate["acked"]}
-        self.director = Director(
-            cluster, StateFile("a-test"), 1, with_poll_actions(room, self.audience, lambda _: control)
-        )
+        cluster.nodes = lambda group: [] if group == "redis" else ["collector-1"]
+        poll_actions = with_poll_actions(room, self.audience, lambda _: control)
+        self.room, self.director = room, Director(cluster, StateFile("a-test"), 1000, poll_actions, is_demo=is_demo)
 
     def press(self, action):
         self.director.begin(action)
@@ -92,8 +99,8 @@ def test_no_vote_is_saved_outside_the_window_and_the_closing_waits_for_those_on_
     assert line.result().endswith("Counted: 2. Before the opening: 1.")
 
 
-@pytest.mark.parametrize(("page", "counted"), [(True, 120), (False, 0)], indirect=["page"])
-def test_invented_phones_vote_in_the_open_poll_of_a_demo_only(page, counted):
+@pytest.mark.parametrize(("page", "counted"), [(True, 180), (False, 0)], indirect=["page"])
+def test_invented_phones_vote_in_the_room_s_poll_of_a_demo_only(page, counted):
     page.statuses = [503, 204]
     for action in ("vote", "open", "vote", "vote"):
         page.press(action)
@@ -104,5 +111,28 @@ def test_invented_phones_vote_in_the_open_poll_of_a_demo_only(page, counted):
 def test_the_poll_of_a_cluster_that_has_replaced_the_demo_is_left_alone(page):
     page.press("open")
     page.director.cluster.is_replaced = True
-    assert {page.press(action) for action in ("open", "vote", "close")} == {"another cluster has this name"}
+    assert {page.press(action) for action in ("open", "burst", "vote", "close")} == {"another cluster has this name"}
     assert page.requests == 0 and page.vote(1) == 204
+    assert page.director.cluster.ballots == []
+
+
+@pytest.mark.parametrize("page", [True], indirect=True)
+def test_each_burst_of_a_demo_has_a_round_of_its_own_and_another_winner(page):
+    page.press("open")
+    rounds = []
+    for action in ("burst", "burst", "burst", "close", "burst"):
+        page.press(action)
+        rounds.append(page.room.current().round)
+    assert rounds == [1, 2, 3, 3, 4]
+    ballots = page.director.cluster.ballots
+    assert {(ballot.show, ballot.poll, *sorted(ballot.choices)) for ballot in ballots} == {
+        (SHOW, "final", *sorted(SPEC.choices))
+    }
+    assert all(first.choices[0] != second.choices[0] for first, second in pairwise(ballots))
+    assert page.director.last_burst.opened_ms == page.room.current().opened_ms
+
+
+def test_a_burst_leaves_the_poll_of_any_other_cluster_alone(page):
+    page.press("burst")
+    assert page.director.cluster.ballots == [None]
+    assert not page.room.current().marks

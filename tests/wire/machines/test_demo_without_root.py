@@ -1,5 +1,6 @@
 """The demo as processes: bursts through real nginx, shipper, Redis and HBase, and the commands around them."""
 
+import re
 from contextlib import closing, suppress
 from pathlib import Path
 from urllib.request import Request, urlopen
@@ -15,6 +16,7 @@ from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.quick
 SEEDED = "quiz-20261114"
+QUESTION = "Who should win tonight?"
 
 
 @pytest.fixture(scope="module")
@@ -122,6 +124,47 @@ def test_nothing_is_lost_when_all_processes_are_killed(cluster):
     assert cluster.json("up")["changed"] == 3
     assert cluster.json("rehearse", "--check", run)["missing"] == 0
     burst(cluster)
+
+
+@pytest.mark.long
+@pytest.mark.gate
+@pytest.mark.needs("chromium", "chromedriver")
+def test_the_audience_sees_its_question_race_to_a_proved_winner(cluster, tmp_path):
+    from tests.support.presenter import presenter  # imported late: the quick tests need no Selenium
+
+    with presenter(cluster.page, tmp_path) as page:
+        assert page.text("show") == "Quiz, 21 November 2026"
+        assert page.text("goal") + page.text("scale") == "A burst is 100,000 phones· 10% of a million"
+        assert not re.search("update|ledger|dead letter", page.main_screen(), re.IGNORECASE)
+        page.save("1-before")
+
+        winners = []
+        for press in (1, 2):
+            race = page.watch("b", "burst")
+            assert {frame.question for frame in race} == {QUESTION}
+            assert all(frame.number == frame.count == sum(frame.votes) for frame in race)
+            racing = [frame for frame in race if 0 < frame.number < 100_000]
+            assert len({frame.widths for frame in racing}) >= 2, "the bars have not moved"
+            assert not any(frame.is_covered or "✓" in frame.mark for frame in racing)
+            assert race[-1].number == 100_000
+            page.wait_for("mark", "✓ nothing missing")
+            page.save(f"2-vote-{press}")
+
+            page.watch("e", "close")
+            page.wait_for("board-state", "Final result · 100,000 votes")
+            assert page.text("board-winner") == f"{race[-1].leader} wins."
+            assert page.text("board-proof").startswith("✓ Nothing is missing")
+            page.save(f"3-result-{press}")
+            winners.append(race[-1].leader)
+        assert winners[0] != winners[1]
+
+        page.watch("o", "open")
+        page.wait_for("board-state", "Voting is open · 0 votes")
+        assert not page.is_displayed("large-code") and "stage --share" in page.text("no-invitation")
+        assert {frame.question for frame in page.watch("v", "vote")} == {QUESTION}
+        page.wait_for("last", "2,000")
+        page.save("4-room")
+        assert page.browser.take_errors() == []
 
 
 @pytest.mark.long

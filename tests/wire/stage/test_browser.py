@@ -101,7 +101,7 @@ def test_the_number_moves_and_the_token_does_not_stay_in_the_address(browser: An
     running.told.total = 61_234
     wait_for(lambda: text(browser, "last") == "61,234", "the number is there")
     assert text(browser, "goal") == "of 100,000"
-    assert "1:10" in text(browser, "scale")
+    assert text(browser, "scale") == "· 10% of a million"
     assert "61,234 since this page opened · counted by a test" in text(browser, "counted")
 
 
@@ -146,7 +146,7 @@ def test_the_page_opens_with_the_declared_poll_and_says_what_else_is_stored(brow
             wait_for(lambda: declared.watch.snapshot().poll, "the seeded poll is read")
             open_(browser, declared)
         assert "Who wins?" in text(browser, "poll-name")
-        assert "with votes and earlier shows" in browser.find_element(By.CLASS_NAME, "proof").text
+        assert "with repeats and earlier shows" in text(browser, "ledger")
 
 
 def test_a_long_error_does_not_cover_the_price(browser: Any, running: Running) -> None:
@@ -223,7 +223,7 @@ def test_the_page_shows_the_cost_per_hour_and_the_time_of_removal(browser: Any, 
     running.watch._expiry = Ends(time.time() + 7_000)
     open_(browser, running)
     wait_for(lambda: text(browser, "expiry").startswith("deleted in 1:56:"), "the clock")
-    assert re.fullmatch(r"on EC2 \$\d+\.\d\d per hour, up to \$\d+\.\d\d during a show", text(browser, "price"))
+    assert re.fullmatch(r"instances on EC2: \$\d+\.\d\d to \$\d+\.\d\d per hour", text(browser, "price"))
     press(browser, "d")
     row = "return document.querySelector('#capacity tbody tr')?.innerText ?? ''"
     group = ["collector", "1", "2", "to", "90", "c6i.large"]
@@ -419,6 +419,36 @@ def test_nothing_missing_needs_a_store_that_answers_and_no_doubt(browser: Any, r
         assert (text(browser, "missing") == "0") == (not damage)
 
 
+def test_no_tick_while_a_collector_is_away_or_events_are_not_compared(browser: Any, running: Running) -> None:
+    def shows(*figures: str) -> None:
+        wait_for(lambda: tuple(text(browser, each) for each in ("waiting", "missing", "mark")) == figures, figures[-1])
+
+    open_(browser, running)
+    shows("0", "0", "✓ nothing missing")
+    running.told.nodes = [replace(node, state="down") for node in NODES[:2]] + NODES[2:]
+    shows("?", "?", "unknown: a collector is away")
+    assert browser.find_element(By.CSS_SELECTOR, ".phones .rate").text == "unknown"
+    running.told.nodes, running.told.waiting = list(NODES), 2_800
+    shows("2,800", "?", "not known yet")
+    running.told.total, running.told.waiting = 2_800, 0
+    shows("0", "?", "unknown until you press C")
+    press(browser, "c")
+    shows("0", "0", "✓ nothing missing")
+
+
+def test_an_address_that_no_phone_can_open_has_no_code_but_a_command(browser: Any, told: FakeReadings) -> None:
+    commands = {"share": "docker run -e PRIMETIME_PUBLIC=http://ADDRESS:8300", "delete": "down", "expire": "demo"}
+    room = Room(SHOW, {"final": PollSpec({"a": "Berlin"})})
+    with stage(told, audience=Audience(SHOW, [], room=room), commands=commands) as running:
+        running.watch.room = room
+        open_(browser, running)
+        assert not browser.find_element(By.ID, "scan").is_displayed()
+        press(browser, "q")
+        screen = browser.find_element(By.ID, "code").text
+        assert commands["share"] in screen and "ADDRESS is this laptop" in screen and "127.0.0.1" not in screen
+        assert not browser.find_element(By.ID, "large-code").is_displayed()
+
+
 def test_a_state_is_never_shown_by_colour_alone(browser: Any, running: Running) -> None:
     running.told.nodes = [
         Node("store-1", "hbase", "10.0.0.3", ("base",), "cut"),
@@ -493,7 +523,7 @@ def test_a_phone_s_vote_is_on_a_collector_s_disk(browser: Any) -> None:
 def test_the_script_s_countdown_is_shown(browser: Any, running: Running) -> None:
     open_(browser, running)
     press(browser, "s")
-    wait_for(lambda: "First question [B]" in text(browser, "next-name"), "what comes next")
+    wait_for(lambda: "Everybody votes [B]" in text(browser, "next-name"), "what comes next")
     assert text(browser, "next-in") in ("0:59", "1:00")
     press(browser, "s")
     wait_for(lambda: text(browser, "next-name") == "S starts the script", "nothing comes next")

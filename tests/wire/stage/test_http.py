@@ -153,7 +153,7 @@ def test_the_stage_ends_while_browsers_look() -> None:
 
 def test_the_script_counts_down_for_every_browser_until_it_is_ended(running: Running) -> None:
     assert json.loads(running.invoke("POST", "/script")[1]) == {"runs": True}
-    assert running.snapshot()["next"]["name"] == "First question [B]"
+    assert running.snapshot()["next"]["name"] == "Everybody votes [B]"
     assert json.loads(running.invoke("POST", "/script")[1]) == {"runs": False}
     assert running.snapshot()["next"] is None
 

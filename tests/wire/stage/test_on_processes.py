@@ -6,23 +6,32 @@ import json
 import os
 import signal
 import socket
+import time
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from urllib.parse import urlsplit
 
 import pytest
+from selenium.webdriver.common.by import By
 
 from bench.ports import free_port
 from primetime.cli.stage import PORT
 from primetime.core.errors import PrimetimeError
+from primetime.core.event import ulid
 from primetime.core.paths import home
+from primetime.inventory.live import live
+from primetime.inventory.redis_client import client_of
 from primetime.stage import background
+from primetime.stage.phone_votes import START_MS
 from primetime.topology import load
 from primetime.workflows.control import page_process
 from tests.conftest import Cli
+from tests.support.browser import chromium
 from tests.support.hosts.live_page import GOAL, ask, by_hand, played
 from tests.support.servers.process_cluster import NAME, process_cluster
-from tests.support.waiting import wait_for
+from tests.support.stage_page import press, text
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -67,7 +76,7 @@ def test_a_burst_moves_the_numbers_and_they_agree_with_the_ledger(demo: Cli, url
     ledger = demo.json("ledger")
     assert proof["stored"] == ledger["totals"]["stored"] == before + GOAL
     assert (proof["missing"], ledger["problems"]) == (0, [])
-    assert snapshot["poll"]["name"] == "q1"
+    assert snapshot["room"]["total"] == GOAL
     assert {node["state"] for node in snapshot["nodes"]} == {"up"}
 
 
@@ -103,15 +112,17 @@ def test_the_demo_s_live_page_can_be_stopped_and_leaves_no_token_after_a_kill(de
         assert not list((home() / "stage").glob(f"{NAME}.*"))
 
 
+def new_round(url):
+    for action in ("open", "close", "open"):
+        played(url, action)
+
+
 def test_a_vote_moves_the_poll_each_time_and_each_phone_counts_once(demo: Cli, url: str) -> None:
-    polls = set()
-    for _ in range(2):
-        line = played(url, "vote")["line"]
-        assert "2,000 phones voted within" in line
-        poll = ask(url, "/snapshot")["poll"]
-        assert sum(users for _, users in poll["choices"]) == 2_000
-        polls.add(poll["name"])
-    assert len(polls) == 2, polls
+    new_round(url)
+    for total in (2_000, 4_000):
+        assert played(url, "vote")["line"] == "Saved votes of simulated phones: 2,000."
+        wait_for(lambda total=total: ask(url, "/snapshot")["room"]["total"] == total, "all are counted")
+        assert ask(url, "/snapshot")["room"]["question"] == "Who should win tonight?"
 
 
 def with_a_kill(url, action):
@@ -135,6 +146,65 @@ def test_the_certificate_of_a_burst_has_its_deliberate_kill(demo, url):
 
 
 def test_the_final_result_has_every_invented_vote_despite_a_kill(url):
-    played(url, "open")
-    assert with_a_kill(url, "vote") == "Saved votes of invented phones: 2,000."
+    new_round(url)
+    assert with_a_kill(url, "vote") == "Saved votes of simulated phones: 2,000."
     assert played(url, "close")["line"].endswith("Counted: 2,000.")
+
+
+FIGURES = ("last", "burst-sent", "burst-stored", "burst-repeats", "waiting", "missing", "sent", "stored", "dead")
+
+
+def vote_by_phone(url, vote):
+    request = urllib.request.Request(f"http://{urlsplit(url).netloc}/votes", json.dumps(vote).encode())
+    with urllib.request.urlopen(request, timeout=60) as answer:
+        assert answer.status == 204
+
+
+@pytest.mark.needs("chromium", "chromedriver")
+def test_each_figure_equals_its_source_after_a_kill_and_repeats(demo, url, tmp_path):
+    def state(action):
+        return next(each["state"] for each in ask(url, "/snapshot")["moments"] if each["id"] == action)
+
+    def figures():
+        return {name: text(browser, name).replace(",", "") for name in FIGURES}
+
+    new_round(url)
+    before = demo.json("ledger")["totals"]["stored"]
+    vote = {"id": ulid(int(time.time() * 1000), 1), "user": "phone-00000001", "choice": "a", "pos_ms": START_MS}
+    with chromium(tmp_path / "profile") as browser:
+        browser.get(url)
+        wait_for(lambda: "Voting is open" in text(browser, "poll-name"), "the page")
+        press(browser, "b", "k")
+        wait_for(lambda: text(browser, "mark") == "unknown: a collector is away", "the kill", CLUSTER_S)
+        assert (text(browser, "waiting"), text(browser, "missing")) == ("?", "?")
+        assert "idle" not in text(browser, "places")
+        wait_for(lambda: state("kill") == "done", "the collector is back", CLUSTER_S)
+        for _ in range(3):  # a phone in the room sends its vote again, which is no repeat of the burst
+            vote_by_phone(url, vote)
+        wait_for(lambda: state("burst") == "done", "the burst", CLUSTER_S)
+        wait_for(lambda: text(browser, "mark") == "unknown until you press C", "the phone's vote is not compared")
+        played(url, "count")
+
+        ledger, certificate = demo.json("ledger", "--every-id"), demo.json("status")["certificate"]
+        tally = client_of(live(load(str(demo.topology)))).hgetall(f"tally:{certificate['show']}:room")
+        assert sum(map(int, tally.values())) == GOAL + 1
+        certificates = [json.loads(path.read_text()) for path in home().glob("runs/*/*/certificate.json")]
+        sources = {
+            "last": GOAL + 1,
+            "burst-sent": certificate["sent"],
+            "burst-stored": certificate["stored"],
+            "burst-repeats": ledger["totals"]["stored"] - before - GOAL - 3,
+            "waiting": ledger["totals"]["waiting"],
+            "missing": sum(run["missing"] for run in ledger["runs"]),
+            "sent": sum(each["sent"] for each in certificates),
+            "stored": ledger["totals"]["stored"],
+            "dead": ledger["totals"]["dead"],
+        }
+        expected = {name: str(number) for name, number in sources.items()}
+        with suppress(AssertionError):
+            wait_for(lambda: figures() == expected, "the next readings")
+        assert figures() == expected
+        bars = [each.text.replace(",", "") for each in browser.find_elements(By.CSS_SELECTOR, "#choices .users")]
+        assert bars == [tally[choice] for choice in "abcd"]
+        assert f"{GOAL:,} received in {round(certificate['accept_seconds'], 1):g} seconds" in text(browser, "hero-2")
+        assert text(browser, "mark") == "✓ nothing missing"

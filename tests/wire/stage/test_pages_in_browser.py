@@ -298,6 +298,8 @@ def test_the_finale_fills_the_full_screen_and_a_phone_marks_the_winner(browser, 
         wait_for(lambda: text(browser, "state") == "Endergebnis", "the result on the phone")
         notes = [note.text for note in browser.find_elements(By.CSS_SELECTOR, "main small")]
         assert (notes, browser.execute_script(FRAMED)) == (["", "Gewonnen", "Ihre Stimme"], [False, True, False])
+        rows = sorted(browser.find_elements(By.CSS_SELECTOR, "main button"), key=lambda row: row.rect["y"])
+        assert "Gewonnen" in rows[0].text
         wait_for(lambda: not browser.execute_script("return document.getAnimations().length"), "the bars")
         browser.save_screenshot(f"{folder}/phone-result-{engine}.png")
         leave(browser)
