@@ -13,7 +13,8 @@ from primetime.workflows.control.cluster_control import Ballot
 
 UNPLUGGED_S, DEAD_S = 8.0, 3.0  # long enough to see the effect
 BURST_S = 5.0
-VOTES, VOTE_S = 2_000, 10.0
+VOTES = 2_000
+VOTE_S = 10.0
 COUNTED_S = 30.0  # until Redis must have counted so many votes:
 COUNTED_VOTES = 100_000
 
@@ -76,10 +77,10 @@ def unplug_store(act: ActionContext) -> str:
     with act.broken("plug", node) as plug:
         act.cluster.unplug(node)
         until = time.monotonic() + UNPLUGGED_S
-        while (left := until - time.monotonic()) > 0:
+        while (remaining_s := until - time.monotonic()) > 0:
             most = max(most, waiting())
-            act.print(act.text("is_unplugged", node=node, seconds=left, count=most))
-            act.sleep(min(left, 0.25))
+            act.print(act.text("is_unplugged", node=node, seconds=remaining_s, count=most))
+            act.sleep(min(remaining_s, 0.25))
         plug()
         plugged = time.monotonic()
 
@@ -137,11 +138,11 @@ ACTIONS = (
         not_now=lambda cluster, texts: "" if cluster.extra else texts("action.is_not_added"),
     ),
     Action(
-        "kill",
-        "k",
-        ENGLISH("action.kill"),
-        "kill its host with SIGKILL, then start it again",
-        kill_collector,
+        id="kill",
+        key="k",
+        name=ENGLISH("action.kill"),
+        line="kill its host with SIGKILL, then start it again",
+        run=kill_collector,
         breaks=True,
     ),
     Action(

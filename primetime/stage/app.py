@@ -113,15 +113,17 @@ class Stage:
         yield b"retry: %d\n\n" % RETRY_MS
         loop = asyncio.get_running_loop()
         with self.watch.looking():
-            before, said = b"", loop.time()
+            before = b""
+            sent_s = loop.time()
             while not self.ends.is_set():
                 data = self._snapshot_json(loop.time())
                 if data != before:
                     yield b"data: " + data + b"\n\n"
-                    before, said = data, loop.time()
-                elif loop.time() > said + KEEP_ALIVE_S:
+                    before = data
+                    sent_s = loop.time()
+                elif loop.time() > sent_s + KEEP_ALIVE_S:
                     yield b": still here\n\n"
-                    said = loop.time()
+                    sent_s = loop.time()
                 try:
                     await asyncio.wait_for(self.ends.wait(), TICK_S)
                 except TimeoutError:
@@ -129,8 +131,8 @@ class Stage:
 
     def _snapshot_json(self, now: float) -> bytes:
         """The snapshot as JSON, created once per tick for all browsers."""
-        made, data = self._latest
-        if now >= made + TICK_S * 0.9:
+        created_s, data = self._latest
+        if now >= created_s + TICK_S * 0.9:
             snapshot = self.watch.snapshot().to_json()
             self.recording.note(snapshot)
             data = orjson.dumps(snapshot)
@@ -143,11 +145,10 @@ class Stage:
         nodes = [node for node in self.watch.snapshot().nodes if node.name == name]
         if not nodes:
             return json({"trouble": f"unknown host {name}"}, 404)
-        found = await run_in_threadpool(self.director.cluster.look, name)
+        details = await run_in_threadpool(self.director.cluster.look, name)
         verified, verified_ms = self.director.kept.proved
-        told = {"name": name, "groups": nodes[0].groups, "verified": verified.get(name), "verified_ms": verified_ms}
-        told["logs"] = self._logs(name)
-        return json({**told, **found})
+        known = {"name": name, "groups": nodes[0].groups, "verified": verified.get(name), "verified_ms": verified_ms}
+        return json({**known, "logs": self._logs(name), **details})
 
     def _logs(self, node: str) -> str:
         """The command that shows a node's warnings since the last fault, or of the last 15 minutes."""

@@ -32,7 +32,8 @@ class AudienceCurve:
     def __init__(
         self, connected: Callable[[], AbstractContextManager[psycopg.Connection[Any]]], shows: Sequence[str]
     ) -> None:
-        self._connected, self._shows = connected, shows
+        self._connected = connected
+        self._shows = shows
         self._curve: Curve | None = None
         self._changes = -1
         self._rests_until_s = 0.0
@@ -53,7 +54,8 @@ class AudienceCurve:
             assert row
             if (changes := int(row[0])) != self._changes:
                 began_s = time.monotonic()
-                self._curve, self._changes = self._count(postgres), changes
+                self._curve = self._count(postgres)
+                self._changes = changes
                 self._rests_until_s = time.monotonic() + (time.monotonic() - began_s) / SHARE
         self._curve = self._curve and replace(self._curve, trouble="")
 

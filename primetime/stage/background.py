@@ -18,7 +18,8 @@ from primetime.workflows.control.page_process import background_process
 PORT = 8300
 PORTS = 50  # number of ports to try
 POLL_S = 0.25
-ATTEND, PROVED = "--attend", "--proved"
+ATTEND = "--attend"
+PROVED = "--proved"
 
 
 def start(topology: Topology, first_port: int, proved: bool = False) -> str:
@@ -26,16 +27,18 @@ def start(topology: Topology, first_port: int, proved: bool = False) -> str:
 
     `proved` means that all checks have just passed. Raises PrimetimeError if it cannot start.
     """
-    there = background_process(topology.name)
-    if (told := there.told()) is None:
+    process = background_process(topology.name)
+    status = process.told()
+    if status is None:
         if other := session_state.holder(topology.name):
             raise PrimetimeError(f"the live page is already served by {other}")
         # By default it chooses its port itself, since another user's demo may take a free one while it starts.
         port = [] if first_port == PORT else ["--port", str(free_port(first_port))]
-        words = ["stage", "-t", topology.argument, *port, ATTEND]
-        words += [PROVED] if proved else []
-        told = there.begin("primetime", words)
-    return f"{told['url']}#{session_state.StateFile.token_of(topology.name)}"
+        arguments = ["stage", "-t", topology.argument, *port, ATTEND]
+        if proved:
+            arguments.append(PROVED)
+        status = process.begin("primetime", arguments)
+    return f"{status['url']}#{session_state.StateFile.token_of(topology.name)}"
 
 
 @contextlib.contextmanager

@@ -21,7 +21,8 @@ def require_passed(certificate: dict[str, Any], line: str) -> str:
 
 def require_complete(report: dict[str, Any], line: str, texts: Texts) -> str:
     """Return `line` with the verdict of `ledger --json`. Raises NotAsDeclared unless that has proved everything."""
-    missing, verdict = sum(run["missing"] for run in report["runs"]), report["verdict"]
+    missing = sum(run["missing"] for run in report["runs"])
+    verdict = report["verdict"]
     is_proved = verdict["outcome"] == Outcome.PROVED.value
     line += f" {texts('action.missing', count=missing)}" if missing or is_proved else ""
     if problems := report["problems"]:
@@ -34,7 +35,9 @@ def require_complete(report: dict[str, Any], line: str, texts: Texts) -> str:
 
 def summary(certificate: dict[str, Any], texts: Texts = ENGLISH) -> str:
     """A certificate in a few sentences."""
-    acked, within_s, stored_s = certificate["acked"], certificate["accept_seconds"], certificate["stored_seconds"]
+    acked = certificate["acked"]
+    within_s = certificate["accept_seconds"]
+    stored_s = certificate["stored_seconds"]
     accepted = texts("action.accepted", count=acked, seconds=within_s) if acked else texts("action.none_accepted")
     readable = texts("action.all_stored", seconds=stored_s) if stored_s is not None else ""
     during = [

@@ -16,8 +16,10 @@ from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.time_range import Window
 from primetime.workflows.control.snapshot import AppVersion, Clients
 
-SPAN_S, STEP_S = 600, 5
-MAX_VERSIONS, MAX_MARKS = 3, 40
+SPAN_S = 600
+STEP_S = 5
+MAX_VERSIONS = 3
+MAX_MARKS = 40
 
 
 class ClientTimeline:
@@ -30,7 +32,10 @@ class ClientTimeline:
         texts: Texts,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        self._prometheus, self._runs, self._texts, self._clock = prometheus, runs, texts, clock
+        self._prometheus = prometheus
+        self._runs = runs
+        self._texts = texts
+        self._clock = clock
         self._last: Clients | None = None
 
     def read(self) -> Clients | None:
@@ -44,11 +49,12 @@ class ClientTimeline:
     def _query(self) -> Clients | None:
         until = datetime.fromtimestamp(math.floor(self._clock() / STEP_S) * STEP_S, UTC)
         window = Window(until - timedelta(seconds=SPAN_S), until, "the last minutes")
-        if not (found := clients.groups(self._prometheus, window, "version")):
+        by_version = clients.groups(self._prometheus, window, "version")
+        if not by_version:
             return None
         delays = clients.delays(self._prometheus, window, STEP_S, "version")
         versions = []
-        for group in clients.notable(found, MAX_VERSIONS):
+        for group in clients.notable(by_version, MAX_VERSIONS):
             (name,) = group.labels
             points = tuple((round(at), round(ms)) for at, ms in delays[name].points) if name in delays else ()
             versions.append(AppVersion(name, points, group.slow_ms, group.retries, group.refusals, group.errors))

@@ -55,7 +55,8 @@ def specs(texts: Texts) -> dict[str, PollSpec]:
 QUESTIONS = questions_in(ENGLISH)
 POLLS = tuple(question.poll for question in QUESTIONS)
 
-_PAGE, _CLIENT = resources.files(__package__) / "page", REPO / "clients" / "javascript"
+_PAGE = resources.files(__package__) / "page"
+_CLIENT = REPO / "clients" / "javascript"
 _FILES = {
     **{f"/{name}": _PAGE / name for name in ("clip.js", "follow.js", "follow.css")},
     **{

@@ -18,8 +18,10 @@ PRICING_TOPOLOGY = "production"  # used for local clusters
 def bill(topology: Topology) -> dict[str, str]:
     """Descriptions → prices, in display order."""
     cloud, is_own = _priced(topology)
-    least, most = _sizes(cloud, most=False), _sizes(cloud, most=True)
-    texts, whose = topology.brand.texts, "" if is_own else f"{PRICING_TOPOLOGY}, "
+    least = _sizes(cloud, most=False)
+    most = _sizes(cloud, most=True)
+    texts = topology.brand.texts
+    whose = "" if is_own else f"{PRICING_TOPOLOGY}, "
     between = texts("live.price_of_least", price=_money(least, cloud, texts), count=len(least))
     during = texts("live.price_of_most", price=_money(most, cloud, texts), count=len(most))
     return {whose + texts("live.price_between"): between, whose + texts("live.price_during"): during}
@@ -56,14 +58,17 @@ def _priced(topology: Topology) -> tuple[Cloud, bool]:
 
 
 def _sizes(cloud: Cloud, *, most: bool) -> list[str]:
-    return [
-        group.sizes[0]
-        for group in cloud.groups
-        for _ in range((group.most if most else group.least) or group.count or 0)
-    ]
+    """The instance type of each host, with all groups at their largest or smallest."""
+    sizes = []
+    for group in cloud.groups:
+        limit = group.most if most else group.least
+        sizes += [group.sizes[0]] * (limit or group.count or 0)
+    return sizes
 
 
 def _money(sizes: list[str], cloud: Cloud, texts: Texts) -> str:
-    found = cost(sizes, cloud.region)
-    dollars = texts("live.dollars", amount=float(found.per_hour))
-    return texts("live.price_without", price=dollars, sizes=", ".join(found.unknown)) if found.unknown else dollars
+    total = cost(sizes, cloud.region)
+    dollars = texts("live.dollars", amount=float(total.per_hour))
+    if not total.unknown:
+        return dollars
+    return texts("live.price_without", price=dollars, sizes=", ".join(total.unknown))

@@ -38,7 +38,9 @@ class Script:
     def __init__(
         self, broadcast: Next | None = None, cues: Sequence[Cue] = CUES, clock: Callable[[], int] = now_ms
     ) -> None:
-        self._broadcast, self._cues, self._clock = broadcast, cues, clock
+        self._broadcast = broadcast
+        self._cues = cues
+        self._clock = clock
         self._began_ms: int | None = None
 
     def toggle(self) -> bool:
@@ -53,7 +55,8 @@ class Script:
 
     def next(self) -> Next | None:
         """The next cue or broadcast."""
-        now, began = self._clock(), self._began_ms
+        now = self._clock()
+        began = self._began_ms
         if began is not None:
             for cue in self._cues:
                 if now < began + 1000 * cue.after_s:

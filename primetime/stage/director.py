@@ -83,7 +83,8 @@ class Director:
 
     def refused(self, moment_id: str) -> str:
         """Why an action cannot start now; empty if it can."""
-        moment, state = self._moments[moment_id], self._states[moment_id]
+        moment = self._moments[moment_id]
+        state = self._states[moment_id]
         running = {id_ for id_, each in self._states.items() if each.state == "running"}
         if state.state == "running":
             return self.texts("action.is_running")
@@ -133,10 +134,13 @@ class Director:
 
     def note_verified(self, report: dict[str, Any]) -> None:
         """Record the result of `verify --json`, by node."""
-        found: dict[str, tuple[str, ...]] = {node: () for node in self.cluster.nodes("base")}
+        failed_checks: dict[str, tuple[str, ...]] = {node: () for node in self.cluster.nodes("base")}
         for broken in [*report["failed"], *report.get("following", ())]:
-            found[broken["node"]] = (*found.get(broken["node"], ()), f"{broken['role']}: {broken['promise']}")
-        self.kept.prove(found, now_ms())
+            failed_checks[broken["node"]] = (
+                *failed_checks.get(broken["node"], ()),
+                f"{broken['role']}: {broken['promise']}",
+            )
+        self.kept.prove(failed_checks, now_ms())
 
     def sends(self) -> bool:
         """Whether a burst or vote is running."""
@@ -166,10 +170,10 @@ class Director:
 
     def repair_all(self) -> list[PendingRepair]:
         """Repair all faults of a killed live page, and return them."""
-        left = list(self.kept.broken)
-        for broken in left:
+        pending = list(self.kept.broken)
+        for broken in pending:
             self.repair(broken)
-        return left
+        return pending
 
     def end(self, timeout_s: float = 60) -> None:
         """End all actions and repair their faults. Raises PrimetimeError if a repair fails."""
@@ -187,11 +191,14 @@ class Director:
         act = ActionContext(self, moment)
         try:
             with self.looking():
-                state, line = "done", moment.run(act)
+                state = "done"
+                line = moment.run(act)
         except StageEnds:
-            state, line = "failed", "cancelled, since the live page was stopped"
+            state = "failed"
+            line = "cancelled, since the live page was stopped"
         except Exception as error:  # shown at the button
-            state, line = "failed", error_text.describe(error)
+            state = "failed"
+            line = error_text.describe(error)
         with self._lock:
             self._set(moment, state, line, now_ms())
 

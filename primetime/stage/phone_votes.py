@@ -52,17 +52,19 @@ class Allowance:
     """A rate limit of `per_s` for each name, with bursts of up to five seconds' worth."""
 
     def __init__(self, per_s: float, clock: Callable[[], float] = time.monotonic) -> None:
-        self._per_s, self._most, self._clock = per_s, 5 * per_s, clock
+        self._per_s = per_s
+        self._most = 5 * per_s
+        self._clock = clock
         self._left: dict[str, tuple[float, float]] = {}  # name → (time, remaining)
 
     def take(self, name: str) -> bool:
         now = self._clock()
         if len(self._left) > _FORGET:
             self._left.clear()
-        before, left = self._left.get(name, (now, self._most))
-        left = min(self._most, left + (now - before) * self._per_s)
-        self._left[name] = (now, left - 1 if left >= 1 else left)
-        return left >= 1
+        before, remaining = self._left.get(name, (now, self._most))
+        remaining = min(self._most, remaining + (now - before) * self._per_s)
+        self._left[name] = (now, remaining - 1 if remaining >= 1 else remaining)
+        return remaining >= 1
 
 
 class Audience:
@@ -84,12 +86,15 @@ class Audience:
         self.note_saved: Callable[[], None] = lambda: None
         self._turn = itertools.count()
         self._phones, self._addresses, self._all = map(Allowance, (PHONE_PER_S, ADDRESS_PER_S, ALL_PER_S))
-        self._changed, self._in_flight, self._is_paused = threading.Condition(), 0, False
+        self._changed = threading.Condition()
+        self._in_flight = 0
+        self._is_paused = False
 
     def poll(self) -> dict[str, Any]:
         """The poll, and the position of its votes, `pos_ms`. That never changes, so their ids decide the order."""
         answer = self._room.answer(has_token=False)
-        choices, labels = ([entry[key] for entry in answer["choices"]] for key in ("choice", "label"))
+        choices = [entry["choice"] for entry in answer["choices"]]
+        labels = [entry["label"] for entry in answer["choices"]]
         return {**answer, "choices": choices, "labels": labels, "pos_ms": START_MS}
 
     def vote(self, body: bytes, who: str) -> VoteResponse:
@@ -127,7 +132,8 @@ class Audience:
             self._is_paused = False
 
     def _send(self, events: bytes) -> VoteResponse:
-        first, collectors = next(self._turn), self.collectors
+        first = next(self._turn)
+        collectors = self.collectors
         for attempt in range(len(collectors)):
             host, port = collectors[(first + attempt) % len(collectors)]
             connection = http_client.Connection(host, port, timeout=stretch(RESPONSE_TIMEOUT_S))
@@ -146,22 +152,26 @@ class Audience:
 def event_of(body: bytes, show: str, specs: Mapping[str, PollSpec] = LETTERS) -> bytes | None:
     """Convert a phone's vote to an event, deterministically. Returns None if it is invalid."""
     try:
-        said = orjson.loads(body) if len(body) <= MAX_BYTES else None
+        fields = orjson.loads(body) if len(body) <= MAX_BYTES else None
     except orjson.JSONDecodeError:
         return None
-    if not isinstance(said, dict):
+    if not isinstance(fields, dict):
         return None
-    id_, user, choice, pos_ms = (said.get(name) for name in ("id", "user", "choice", "pos_ms"))
+    id_, user, choice, pos_ms = (fields.get(name) for name in ("id", "user", "choice", "pos_ms"))
     fits = isinstance(id_, str) and ULID.fullmatch(id_) and isinstance(user, str) and _USER.fullmatch(user)
     placed = type(pos_ms) is int and START_MS <= pos_ms <= MAX_POS_MS
-    poll = said.get("poll", POLL)
-    offered = dict.fromkeys((POLL, *clip.POLLS), CHOICES) | {name: (*spec.choices,) for name, spec in specs.items()}
+    poll = fields.get("poll", POLL)
+    declared = {name: tuple(spec.choices) for name, spec in specs.items()}
+    offered = dict.fromkeys((POLL, *clip.POLLS), CHOICES) | declared
     if not (fits and placed and isinstance(poll, str) and choice in offered.get(poll, ())):
         return None
-    place = place_of(said.get("place"), specs[poll].votes_per_viewer if poll in specs else 1)
-    return vote_event(str(id_), show, said["pos_ms"], str(user), poll, str(choice), place) if place else None
+    place = place_of(fields.get("place"), specs[poll].votes_per_viewer if poll in specs else 1)
+    return vote_event(str(id_), show, fields["pos_ms"], str(user), poll, str(choice), place) if place else None
 
 
 def vote_event(id_: str, show: str, pos_ms: int, user: str, poll: str, choice: str, place: int = 1) -> bytes:
     vote = {"id": id_, "show": show, "pos_ms": pos_ms, "user": user, "type": "vote"}
-    return orjson.dumps({**vote, "data": {"poll": poll, "choice": choice, **({"place": place} if place > 1 else {})}})
+    data: dict[str, str | int] = {"poll": poll, "choice": choice}
+    if place > 1:
+        data["place"] = place
+    return orjson.dumps({**vote, "data": data})

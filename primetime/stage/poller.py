@@ -39,7 +39,12 @@ from primetime.workflows.control.snapshot import (
     Snapshot,
 )
 
-COUNTS_S, SPOOLS_S, HOSTS_S, BOOKS_S, AUDIENCE_S, CLIENTS_S = 0.25, 1.0, 1.0, 3.0, 30.0, 5.0
+COUNTS_S = 0.25
+SPOOLS_S = 1.0
+HOSTS_S = 1.0
+BOOKS_S = 3.0
+AUDIENCE_S = 30.0
+CLIENTS_S = 5.0
 RETRY_S = 1.0
 
 
@@ -120,8 +125,10 @@ class Poller:
         proved: Callable[[], tuple[Mapping[str, tuple[str, ...]], int]] = lambda: ({}, 0),
         script: Script | None = None,
     ) -> None:
-        self.billing, self.readers = billing, readers
-        self.moments, self.proved = moments, proved
+        self.billing = billing
+        self.readers = readers
+        self.moments = moments
+        self.proved = proved
         self.script = script or Script()
         self.validators = 0  # number of readings; 0 until the page is opened
         self._window = Window()
@@ -151,9 +158,16 @@ class Poller:
         self._viewers = 0
         self._changed = threading.Condition()
         self._closing = False
-        jobs = [(COUNTS_S, self._count), (SPOOLS_S, self._read_spools), (HOSTS_S, self._host), (BOOKS_S, self._book)]
-        jobs += [(AUDIENCE_S, self._draw)] if readers.audience else []
-        jobs += [(CLIENTS_S, self._read_clients)] if readers.clients else []
+        jobs = [
+            (COUNTS_S, self._read_counts),
+            (SPOOLS_S, self._read_spools),
+            (HOSTS_S, self._read_hosts),
+            (BOOKS_S, self._read_ledger),
+        ]
+        if readers.audience:
+            jobs.append((AUDIENCE_S, self._read_audience))
+        if readers.clients:
+            jobs.append((CLIENTS_S, self._read_clients))
         self._threads = [threading.Thread(target=self._loop, args=job, daemon=True) for job in jobs]
         for thread in self._threads:
             thread.start()
@@ -229,10 +243,11 @@ class Poller:
 
     def _accept_rates(self, now: float) -> dict[str, int | None]:
         """Collector → updates per second, or None if it does not respond. Empty without metrics of collectors."""
-        each, answered = self._each, self._answered
+        each = self._each
+        answered = self._answered
         collectors = [node for node in self._nodes if node.kind == "collector" and each]
-        said = {node.name: node.address for node in collectors}
-        return {name: each[address].rate(now) if address in answered else None for name, address in said.items()}
+        addresses = {node.name: node.address for node in collectors}
+        return {name: each[address].rate(now) if address in answered else None for name, address in addresses.items()}
 
     def _refuses(self, node: Node) -> bool:
         return node.address in self._refusing & self._answered
@@ -245,7 +260,10 @@ class Poller:
 
     def reset_counts(self) -> None:
         """Reset counts and the best rate."""
-        self._first, self._best, self._burst, self._window = None, 0, None, Window()
+        self._first = None
+        self._best = 0
+        self._burst = None
+        self._window = Window()
 
     def _loop(self, every_s: float, look: Callable[[], None]) -> None:
         while True:
@@ -259,11 +277,12 @@ class Poller:
             with self._changed:
                 self._changed.wait_for(lambda: self._closing, max(0.0, began + every_s - time.monotonic()))
 
-    def _count(self) -> None:
+    def _read_counts(self) -> None:
         try:
             counted = self.readers.counts.read()
         except PrimetimeError as error:
-            self._counts_trouble, self._answered = str(error), frozenset()
+            self._counts_trouble = str(error)
+            self._answered = frozenset()
             self._pause()
             return
         now = time.monotonic()
@@ -275,24 +294,27 @@ class Poller:
         each = {address: self._each.get(address, Window()) for address in {*self._each, *counted.each}}
         for address, total in counted.each.items():
             each[address].add(self._counted_s, total)
-        self._each, self._answered, self._refusing = each, frozenset(counted.each), counted.refusing
-        self._poll, self._counts_trouble = counted.poll, ""
+        self._each = each
+        self._answered = frozenset(counted.each)
+        self._refusing = counted.refusing
+        self._poll = counted.poll
+        self._counts_trouble = ""
 
     def _read_spools(self) -> None:
-        now = self.readers.spools.read()
-        self._queues = tuple(queues(self._statuses, now))
-        self._statuses = now
+        statuses = self.readers.spools.read()
+        self._queues = tuple(queues(self._statuses, statuses))
+        self._statuses = statuses
 
-    def _host(self) -> None:
+    def _read_hosts(self) -> None:
         self._nodes = tuple(self.readers.hosts.read())
 
-    def _book(self) -> None:
+    def _read_ledger(self) -> None:
         try:
             self._proof = self.readers.books.read()
         except PrimetimeError as error:
             self._proof = replace(self._proof, trouble=str(error))
 
-    def _draw(self) -> None:
+    def _read_audience(self) -> None:
         assert self.readers.audience
         self._curve = self.readers.audience.read()
 
@@ -321,20 +343,22 @@ class Expiry:
 
     def at_ms(self) -> int | None:
         """The time in epoch milliseconds, or None."""
-        seen, now = _version(expiry.waiting(self._topology).file), time.monotonic()
+        seen = _version(expiry.waiting(self._topology).file)
+        now = time.monotonic()
         if seen != self._seen or (seen and now > self._read_s + self.READ_S):
             self._at_s = expiry.expires_at(self._topology)
-            self._seen, self._read_s = seen, now
+            self._seen = seen
+            self._read_s = now
         return None if self._at_s is None else round(self._at_s * 1000)
 
 
 def _version(path: Path) -> tuple[int, ...] | None:
     """A value that changes with each change of a file; None if it does not exist."""
     try:
-        found = path.stat()
+        status = path.stat()
     except OSError:
         return None
-    return found.st_ino, found.st_mtime_ns, found.st_size
+    return status.st_ino, status.st_mtime_ns, status.st_size
 
 
 def health(texts: Texts) -> dict[str, str]:

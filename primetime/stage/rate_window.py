@@ -29,7 +29,8 @@ class Window:
     def add(self, at_s: float, total: int) -> None:
         """Add a reading with its time (CLOCK_MONOTONIC seconds), which must not decrease."""
         if self._times and (total < self._totals[-1] or at_s > self._times[-1] + WINDOW_S):
-            self._times, self._totals = [], []
+            self._times = []
+            self._totals = []
         self._times.append(at_s)
         self._totals.append(total)
         old = bisect_left(self._times, at_s - HISTORY_S - WINDOW_S) - 1
@@ -58,5 +59,6 @@ class Window:
             return self.total
         if place == 0:
             return self._totals[0]
-        (t0, t1), (n0, n1) = self._times[place - 1 : place + 1], self._totals[place - 1 : place + 1]
+        (t0, t1) = self._times[place - 1 : place + 1]
+        (n0, n1) = self._totals[place - 1 : place + 1]
         return n0 + (at_s - t0) / (t1 - t0) * (n1 - n0)

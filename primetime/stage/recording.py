@@ -30,7 +30,8 @@ class Recording:
     """Changes in order, each with `at_ms`. The first one is a complete snapshot."""
 
     def __init__(self, every_ms: int = EVERY_MS, most: int = MAX_FRAMES) -> None:
-        self._every_ms, self._most = every_ms, most
+        self._every_ms = every_ms
+        self._most = most
         self._changes: list[tuple[int, bytes]] = []  # (time, compressed change); 3 MB per hour
         self._last: dict[str, Any] = {}
         self._newest: Mapping[str, Any] | None = None  # skipped, since it came too soon after the last one
@@ -55,9 +56,11 @@ class Recording:
         return [_unpacked(change) for _, change in kept]
 
     def _record(self, snapshot: Mapping[str, Any]) -> None:
-        shown, at_ms = _visible_state(snapshot), snapshot["at_ms"]
+        shown = _visible_state(snapshot)
+        at_ms = snapshot["at_ms"]
         changed = {key: value for key, value in shown.items() if self._last.get(key) != value}
-        self._last, self._newest = shown, None
+        self._last = shown
+        self._newest = None
         if changed:
             self._changes.append((at_ms, _packed({**changed, "at_ms": at_ms})))
         if len(self._changes) > self._most:
@@ -84,18 +87,20 @@ def _unpacked(change: bytes) -> dict[str, Any]:
 
 
 def _visible_state(snapshot: Mapping[str, Any]) -> dict[str, Any]:
-    counter = {
-        key: value for key, value in snapshot["counter"].items() if key != "history"
-    }  # recalculated from the rates
-    nodes = [{key: value for key, value in node.items() if key != "address"} for node in snapshot["nodes"]]
-    left_out = (*OWN, "at_ms")
-    return {key: value for key, value in snapshot.items() if key not in left_out} | {"counter": counter, "nodes": nodes}
+    counter = _without(snapshot["counter"], "history")  # recalculated from the rates
+    nodes = [_without(node, "address") for node in snapshot["nodes"]]
+    return _without(snapshot, *OWN, "at_ms") | {"counter": counter, "nodes": nodes}
+
+
+def _without(fields: Mapping[str, Any], *keys: str) -> dict[str, Any]:
+    return {key: value for key, value in fields.items() if key not in keys}
 
 
 def html(recording: Recording, brand: Brand | None = None) -> bytes:
     """The recording with the page's code in one HTML file."""
     read = partial(pages.content, brand=brand or Brand())
-    page, style = read("stage.html"), read("stage.css") + read(pages.BRAND_CSS)
+    page = read("stage.html")
+    style = read("stage.css") + read(pages.BRAND_CSS)
     # `<` is escaped, so that no string can end the script element
     changes = orjson.dumps(recording.changes()).decode().replace("<", "\\u003c")
     names = ("texts.js", "map.js", "storage.js", "felt.js", "fit.js", "figures.js", "polls.js", "stage.js")

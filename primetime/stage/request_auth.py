@@ -32,7 +32,9 @@ class AuthMiddleware:
     """ASGI middleware. `hosts` are valid Host headers like `127.0.0.1:8300`; `open_paths` need no token."""
 
     def __init__(self, app: ASGIApp, *, hosts: Collection[str], token: str, open_paths: Collection[str]) -> None:
-        self._app, self._hosts, self._token = app, {host.lower() for host in hosts}, token
+        self._app = app
+        self._hosts = {host.lower() for host in hosts}
+        self._token = token
         self._open = set(open_paths)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:

@@ -26,7 +26,9 @@ from primetime.storage.polls.records import Poll, Records, parse_polls
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 
-REDIS_S, HBASE_S, TIMEOUT_S = 0.25, 2.0, 2.0
+REDIS_S = 0.25
+HBASE_S = 2.0
+TIMEOUT_S = 2.0
 
 
 class Room:
@@ -150,7 +152,9 @@ def _is_demo(topology: Topology) -> bool:
 
 class _Reader:
     def __init__(self, read: Callable[[], None], every_s: float) -> None:
-        self._read, self._every_s, self._busy = read, every_s, threading.Lock()
+        self._read = read
+        self._every_s = every_s
+        self._busy = threading.Lock()
 
     def start_if_due(self) -> None:
         if self._busy.acquire(blocking=False):

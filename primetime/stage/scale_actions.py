@@ -20,16 +20,16 @@ def add_collector(act: ActionContext) -> str:
     node = act.cluster.next_collector_name()
     with act.lasting_change("remove", node):
         act.print(act.text("creating", node=node))
-        made = act.cluster.add(act.print_step)
+        report = act.cluster.add(act.print_step)
         act.note_verified(node)
         act.wait(lambda: act.cluster.accepts(node), f"waiting for {node}")
         before = act.cluster.accepted(node)
         certificate = act.rehearse(SHARED, SHARED_S, BURST_BATCH)
-        took = act.cluster.accepted(node) - before
-    steps = ", ".join(act.text(f"step_{what}", seconds=lasted) for what, lasted in made["seconds"].items())
-    added = act.text("added", node=node, steps=steps, count=took, updates=act.texts("action.updates", count=SHARED))
+        accepted = act.cluster.accepted(node) - before
+    steps = ", ".join(act.text(f"step_{what}", seconds=lasted) for what, lasted in report["seconds"].items())
+    added = act.text("added", node=node, steps=steps, count=accepted, updates=act.texts("action.updates", count=SHARED))
     line = f"{added} {summary(certificate, act.texts)}"
-    if not took:
+    if not accepted:
         raise NotAsDeclared(line)
     return require_passed(certificate, line)
 
@@ -45,7 +45,7 @@ def remove_collector(act: ActionContext) -> str:
 
 def fill_disk(act: ActionContext) -> str:
     node = act.cluster.nodes("collector")[0]
-    felt = 0.0
+    refused_at_s = 0.0
     act.wait_for_burst()
     with act.broken("empty", node) as empty:
         act.print(act.text("small_disk", node=node))
@@ -53,23 +53,25 @@ def fill_disk(act: ActionContext) -> str:
         act.wait(lambda: act.cluster.accepts(node), f"waiting for {node} with its small disk")
         fill()
         until = time.monotonic() + UNFELT_S
-        while (left := until - time.monotonic()) > 0:
-            if not felt and not act.cluster.accepts(node):
-                felt, until = time.monotonic(), time.monotonic() + FULL_S
-            heard = act.text("refuses" if felt else "no_requests_yet")
-            act.print(f"{act.text('is_full', node=node, seconds=left)} {heard}")
-            act.sleep(min(left, POLL_S))
+        while (remaining_s := until - time.monotonic()) > 0:
+            if not refused_at_s and not act.cluster.accepts(node):
+                refused_at_s = time.monotonic()
+                until = time.monotonic() + FULL_S
+            effect = act.text("refuses" if refused_at_s else "no_requests_yet")
+            act.print(f"{act.text('is_full', node=node, seconds=remaining_s)} {effect}")
+            act.sleep(min(remaining_s, POLL_S))
         act.print(act.text("freeing", node=node))
         healed = time.monotonic()
         empty()
         act.wait(lambda: act.cluster.accepts(node), f"waiting for {node}")
     seconds = time.monotonic() - healed
-    heard = act.text("refused", seconds=healed - felt) if felt else act.text("no_requests")
-    return act.text("was_full", node=node, effect=heard, seconds=seconds)
+    effect = act.text("refused", seconds=healed - refused_at_s) if refused_at_s else act.text("no_requests")
+    return act.text("was_full", node=node, effect=effect, seconds=seconds)
 
 
 def reset(act: ActionContext) -> str:
-    node, began = act.cluster.extra, time.monotonic()
+    node = act.cluster.extra
+    began = time.monotonic()
     report = act.cluster.reset(act.print_step)
     if node:
         act.mark_repaired("remove", node)

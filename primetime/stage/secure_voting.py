@@ -32,7 +32,8 @@ def serving(
 
     The token is never shown, so only the paths for phones answer. `reached_at` is the address that forwards the ports.
     """
-    shared = [name for sock in sockets if not ipaddress.ip_address((name := sock.getsockname())[0]).is_loopback]
+    bound = [sock.getsockname() for sock in sockets]
+    shared = [name for name in bound if not ipaddress.ip_address(name[0]).is_loopback]
     address = reached_at or (shared[0][0] if shared else "")
     is_needed = shared and address not in ("127.0.0.1", "localhost")  # browsers count these as secure
     certificate = _certificate(address) if is_needed else ""

@@ -19,7 +19,8 @@ from primetime.stage.director import Director
 from primetime.stage.phone_votes import Audience
 from primetime.stage.poller import Poller
 
-LOOPBACK, EVERY_ADDRESS = "127.0.0.1", "0.0.0.0"
+LOOPBACK = "127.0.0.1"
+EVERY_ADDRESS = "0.0.0.0"
 POLL_S = 0.05
 
 
@@ -58,9 +59,8 @@ def own_address() -> str:
 
 def names(address: str, port: int) -> list[str]:
     """Valid values of the Host header."""
-    return [
-        f"{name}:{port}" for name in ((LOOPBACK, "localhost") if address in (LOOPBACK, EVERY_ADDRESS) else (address,))
-    ]
+    hosts = (LOOPBACK, "localhost") if address in (LOOPBACK, EVERY_ADDRESS) else (address,)
+    return [f"{host}:{port}" for host in hosts]
 
 
 class Server:
@@ -76,8 +76,11 @@ class Server:
         public: PublicAddress | None = None,
     ) -> None:
         self._public = public
-        self._watch, self._director, self._audience = watch, director, audience
-        self._sockets, self._token = list(sockets), token
+        self._watch = watch
+        self._director = director
+        self._audience = audience
+        self._sockets = list(sockets)
+        self._token = token
         self._server: uvicorn.Server | None = None
 
     def run(self, ready: Callable[[], None] = lambda: None) -> None:
@@ -91,8 +94,10 @@ class Server:
 
     async def _serve(self, stage: Stage, ready: Callable[[], None]) -> None:
         hosts = [name for sock in self._sockets for name in names(*sock.getsockname()[:2])]
+        if self._public:
+            hosts.append(urlsplit(self._public.url).netloc)
         config = uvicorn.Config(
-            stage.app([*hosts, *([urlsplit(self._public.url).netloc] if self._public else [])], self._token),
+            stage.app(hosts, self._token),
             ssl_certfile=self._public.certificate if self._public else None,
             lifespan="off",
             log_level="error",

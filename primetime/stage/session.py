@@ -37,8 +37,9 @@ from primetime.topology import Topology, series
 from primetime.topology.schedule import broadcasts
 from primetime.workflows.control import page_process
 from primetime.workflows.control.cluster_control import ClusterControl
-from primetime.workflows.control.cluster_readers import Counts, Hosts, LedgerReader, Spools
+from primetime.workflows.control.cluster_readers import Counts, Hosts, Spools
 from primetime.workflows.control.collector_metrics import AcceptedCounter
+from primetime.workflows.control.ledger_reader import LedgerReader
 from primetime.workflows.control.session_state import StateFile, session_lock
 from primetime.workflows.control.snapshot import Next
 from primetime.workflows.polls import PollControl
@@ -131,7 +132,8 @@ def presenter_url(listens: list[socket.socket], public: PublicAddress | None) ->
 
 
 def _certificate(topology: Topology, public: str, reporter: Reporter) -> Path | None:
-    parts, settings = urlsplit(public), phones.settings(topology)
+    parts = urlsplit(public)
+    settings = phones.settings(topology)
     if parts.scheme != "https":
         return None
     from primetime.certificates import public_address  # imported late: slow

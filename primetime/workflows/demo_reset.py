@@ -62,12 +62,9 @@ def require_machines(topology: Topology) -> None:
 
 def planned_deletions(topology: Topology) -> list[str]:
     """Name the data and the hosts that a reset deletes."""
-    data = [
-        f"{what} on {node.name}"
-        for node in topology.nodes
-        for group, what in _DATA_BY_GROUP.items()
-        if group in node.groups
-    ]
+    data = []
+    for node in topology.nodes:
+        data += [f"{what} on {node.name}" for group, what in _DATA_BY_GROUP.items() if group in node.groups]
     undeclared = hosts.list_undeclared(topology, hosts.existing_states(topology))
     return [*data, *(f"{name}, which is not declared" for name in undeclared)]
 
@@ -91,7 +88,9 @@ def end_faults(topology: Topology, progress: Progress) -> list[str]:
 
 def heal(topology: Topology, progress: Progress) -> list[str]:
     """End all faults, and start or create all hosts. Returns a sentence for each repair."""
-    done, driver, nodes = end_faults(topology, progress), driver_for(topology), hosts.existing_states(topology)
+    done = end_faults(topology, progress)
+    driver = driver_for(topology)
+    nodes = hosts.existing_states(topology)
     allow_hdfs_format(topology, [node.name for node in topology.nodes if node.name not in nodes])
     started = hosts.up(topology, progress, wait=False)
     done += [f"created or started {plural(started, 'host')}"] if started else []
@@ -102,7 +101,8 @@ def heal(topology: Topology, progress: Progress) -> list[str]:
 
 def recreate_hosts(topology: Topology, broken: Mapping[str, str], progress: Progress) -> list[str]:
     """Create hosts (name → what is wrong) again from their image. Returns a sentence for each."""
-    driver, done = driver_for(topology), []
+    driver = driver_for(topology)
+    done = []
     nodes = {node.name: node for node in driver.list_nodes()}
     for name, problem in broken.items():
         progress(f"deleting {name}, which is beyond repair: {problem}")
@@ -187,13 +187,13 @@ def clear_data(inventory: Inventory, should_give_up: ShouldGiveUp, progress: Pro
         if inventory.topology.in_group("hbase_thrift"):
             with closing(hbase_of(inventory, keep_silent=True)) as hbase:
                 host, port = retry_until_available(hbase.answering_address, should_give_up)
-            there = retry_until_available(functools.partial(admin.tables, host, port), should_give_up)
+            tables = retry_until_available(functools.partial(admin.tables, host, port), should_give_up)
 
             def truncate(name: str) -> None:
                 retry_until_available(functools.partial(admin.truncate_table, host, port, name), should_give_up)
                 progress(f"emptied table {name}")
 
-            list(pool.map(truncate, there))
+            list(pool.map(truncate, tables))
         return cleared.result()
 
 

@@ -61,12 +61,16 @@ class ClusterControl:
         compared: Callable[[dict[str, Any]], None] = lambda report: None,
     ) -> None:
         self.inventory = self._declared = inventory
-        self._follow, self._compared = follow, compared
+        self._follow = follow
+        self._compared = compared
         self.extra = ""  # the added collector
         provider = provider_for(inventory.topology)
-        self._driver, obstacles = provider.fault_driver(), provider.obstacles()
+        self._driver = provider.fault_driver()
+        obstacles = provider.obstacles()
         self.local = self._driver is not None
-        self.cannot_break, self.no_small_disk, self.no_hosts = obstacles.faults, obstacles.full_disk, obstacles.converge
+        self.cannot_break = obstacles.faults
+        self.no_small_disk = obstacles.full_disk
+        self.no_hosts = obstacles.converge
         self._show = rehearsal_show(inventory.topology)  # of the last burst
         self.identity = ClusterIdentity.of(inventory.topology)
         self._commands = OwnCommands(self.identity)
@@ -82,11 +86,11 @@ class ClusterControl:
         self, updates: int, over_s: float, batch: int, say: Callable[[str], None], ballot: Ballot | None = None
     ) -> dict[str, Any]:
         """Run a rehearsal, with votes only if a ballot is given, and return its certificate."""
-        words = ["rehearse", "--updates", str(updates), "--in", f"{over_s:g}s", "--batch", str(batch)]
+        arguments = ["rehearse", "--updates", str(updates), "--in", f"{over_s:g}s", "--batch", str(batch)]
         if ballot:
-            words += [f"--poll={ballot.poll}", f"--show={ballot.show}"]
-            words += [f"--choice={choice}" for choice in ballot.choices]
-        certificate = self._command(words, say)
+            arguments += [f"--poll={ballot.poll}", f"--show={ballot.show}"]
+            arguments += [f"--choice={choice}" for choice in ballot.choices]
+        certificate = self._command(arguments, say)
         self._show = certificate.get("show", self._show)
         return certificate
 
@@ -131,7 +135,8 @@ class ClusterControl:
 
     def _reload_topology(self) -> Topology:
         """Read the file again, since `demo` may have applied edits. OtherCluster if it now names another cluster."""
-        self.identity.require(topology := read_file(self._declared.topology.argument))
+        topology = read_file(self._declared.topology.argument)
+        self.identity.require(topology)
         return topology
 
     def postpone_expiry(self, more_s: float) -> None:
@@ -178,7 +183,8 @@ class ClusterControl:
 
         Raises NotAsDeclared if a check fails. The caller must remove the collector again, even after an error.
         """
-        node, argument = self.next_collector_name(), str(extra_collector.write(self._reload_topology()))
+        node = self.next_collector_name()
+        argument = str(extra_collector.write(self._reload_topology()))
         seconds = dict[str, float]()
         began = time.monotonic()
         self._command(["up", "--yes"], say, argument)
@@ -220,16 +226,16 @@ class ClusterControl:
         drain.drain(ssh.Host(str(self._node(node).extra["ssh_config"]), node), self._declared.topology.settings, say)
 
     def _use_inventory(self, inventory: Inventory, extra: str) -> None:
-        self.inventory, self.extra = inventory, extra
+        self.inventory = inventory
+        self.extra = extra
         self._follow(inventory)
 
     def accepted(self, node: str) -> int:
         """The number of events that a collector has accepted, from its metrics; 0 if unknown."""
         address = self.inventory.located[node].address
-        where = [
-            endpoint for endpoint in self.inventory.every_endpoint("collector", "metrics") if endpoint[0] == address
-        ]
-        state = read_state(where[0]) if where else None
+        endpoints = self.inventory.every_endpoint("collector", "metrics")
+        own = [endpoint for endpoint in endpoints if endpoint[0] == address]
+        state = read_state(own[0]) if own else None
         return state.events if state else 0
 
     def fill(self, node: str) -> Callable[[], None]:
@@ -275,8 +281,10 @@ class ClusterControl:
         if local := self.inventory.processes(node):
             return node_details.local_details(local)
         details = node_details.read_details(node, self.inventory.located[node].ssh_config, self.local)
-        if "trouble" in details and (stores := [other for other in self.nodes("logs_store") if other != node]):
-            details["log"] = node_details.last_log_lines(node, stores[0], self.inventory.located[stores[0]].ssh_config)
+        stores = [other for other in self.nodes("logs_store") if other != node]
+        if "trouble" in details and stores:
+            store = stores[0]
+            details["log"] = node_details.last_log_lines(node, store, self.inventory.located[store].ssh_config)
         return details
 
     def end(self) -> None:
@@ -284,10 +292,10 @@ class ClusterControl:
         self._commands.end()
 
     def _command(
-        self, words: list[str], say: Callable[[str], None], topology: str = "", is_cleanup: bool = False
+        self, arguments: list[str], say: Callable[[str], None], topology: str = "", is_cleanup: bool = False
     ) -> dict[str, Any]:
-        """The result of `primetime WORDS --json` for this topology."""
-        return self._commands.run(words, topology or self.inventory.topology.argument, say, is_cleanup)
+        """The result of `primetime ARGUMENTS --json` for this topology."""
+        return self._commands.run(arguments, topology or self.inventory.topology.argument, say, is_cleanup)
 
     def _fault_driver(self) -> Any:
         if self._driver is None:

@@ -1,4 +1,4 @@
-"""Reads a live cluster for the live page: counts from Redis, the status of shippers, the ledger, and the hosts.
+"""Reads a live cluster for the live page: counts from Redis, the status of shippers, and the hosts.
 
 Each reader needs only a few cheap requests. It raises SourceUnavailable within seconds if a source is unavailable, and
 retries with the next call.
@@ -13,32 +13,23 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from pathlib import Path
 from typing import Any
 
 import redis
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.verdict import Outcome
 from primetime.core.waiting import deadline, stretch
-from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.redis_client import client_of
-from primetime.ledger import rehearsal_check as audit_runs
 from primetime.machines.providers import provider_for
-from primetime.rehearsal.ids import started_ms
-from primetime.rehearsal.record import runs
 from primetime.shows.vote_results import poll_of, public_choices
-from primetime.storage.tables.ledger import CORRUPT, GATED, LOST, everything
 from primetime.topology import series
 from primetime.workflows.control import node_details
-from primetime.workflows.control.snapshot import CUT, DOWN, UP, Node, Poll, Proof, Queue
+from primetime.workflows.control.snapshot import CUT, DOWN, UP, Node, Poll, Queue
 
 TIMEOUT_S = 2.0
 POLLS_EVERY_S = 1.0  # interval of searches for new polls, which read a few thousand keys
-MAX_RUNS = 200
-READ_BACK_S = 300
 
 # place on the map → inventory groups
 MAP_AREAS = {
@@ -109,13 +100,14 @@ class Counts:
         for key, choices in self._keys.items():
             pipe.hmget(key, choices)
         answers = pipe.execute()
-        tallies = [
-            (key, {choice: users for choice, users in zip(choices, counted, strict=True) if users})
-            for (key, choices), counted in zip(self._keys.items(), answers[len(self._shows) :], strict=True)
-        ]
-        return CountReading(
-            sum(int(answer or 0) for answer in answers[: len(self._shows)]), self._polls.select(tallies)
-        )
+        show_totals = answers[: len(self._shows)]
+        poll_counts = answers[len(self._shows) :]
+        tallies = []
+        for (key, choices), counts in zip(self._keys.items(), poll_counts, strict=True):
+            tally = {choice: users for choice, users in zip(choices, counts, strict=True) if users}
+            tallies.append((key, tally))
+        total = sum(int(answer or 0) for answer in show_totals)
+        return CountReading(total, self._polls.select(tallies))
 
     def _choices(self, tally: str) -> tuple[str, ...]:
         """The choices to show of a poll; empty for an undeclared one."""
@@ -146,7 +138,8 @@ class PollSelector:
         if self._shown not in now:
             self._shown = _busiest(new or moved or now)
         elif new or (moved and self._unchanged_readings > self.HELD):
-            self._shown, self._unchanged_readings = _busiest(new or moved), 0
+            self._shown = _busiest(new or moved)
+            self._unchanged_readings = 0
         self._before = now
         return now[self._shown] if self._shown else None
 
@@ -186,7 +179,8 @@ class Spools:
     def read(self) -> dict[str, dict[str, Any] | None]:
         """Node → status of its shipper, or None if unavailable."""
         shippers = [node.name for node in self._inventory.topology.in_group("shipper")]
-        if local := [node for node in map(self._inventory.processes, shippers) if node]:
+        local = [node for node in map(self._inventory.processes, shippers) if node]
+        if local:
             return {node.name: node_details.local_shipper(node) for node in local}
         self._update_connections(self._inventory)
         for connection in self._connections.values():
@@ -213,16 +207,18 @@ class _StatusConnection:
     SCRIPT = "while read -r _; do cat /run/primetime-shipper/status.json || echo {}; echo; done"
 
     def __init__(self, ssh_config: str, node: str) -> None:
-        self._config, self._node = ssh_config, node
+        self._config = ssh_config
+        self._node = node
         ssh.start_login(ssh_config, node)
         self._process: subprocess.Popen[bytes] | None = None
 
     def invoke(self) -> None:
         if self._process is None:
-            pipe, nothing = subprocess.PIPE, subprocess.DEVNULL
             left_s = ssh.start_login(self._config, self._node).began_s + stretch(1) - time.monotonic()
             command = ssh.command(self._config, self._node, self.SCRIPT, round(stretch(2)), within_s=left_s)
-            self._process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=nothing, bufsize=0)
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0
+            )
         assert self._process.stdin
         try:
             self._process.stdin.write(b"\n")
@@ -265,106 +261,6 @@ def queues(before: Mapping[str, Any], now: Mapping[str, Any]) -> Iterator[Queue]
             rate = round(max(0, done) / seconds) if seconds > 0 else 0
             failing = (report["last_error"] or "failing") if report["failing_s"] else ""
             yield Queue(node, sink, report["lag_events"], report["lag_seconds"], rate, failing)
-
-
-class RunComparisons:
-    """The last comparison of each rehearsal's ids, from its certificate or a later check."""
-
-    def __init__(self) -> None:
-        self._since: dict[str, tuple[int, int]] = {}
-
-    def note(self, missing: Mapping[str, int]) -> None:
-        """Record a comparison that has just ended: run → number of missing ids."""
-        now_ms = time.time_ns() // 1_000_000
-        self._since |= {run: (entry, now_ms) for run, entry in missing.items()}
-
-    def last(self, certificate: Mapping[str, Any]) -> tuple[int, int]:
-        """The number of missing ids, and the time of the comparison in epoch milliseconds."""
-        own = int(certificate["missing"]), _checked_ms(certificate)
-        return max(own, self._since.get(certificate["run"], own), key=lambda candidate: candidate[1])
-
-
-class LedgerReader:
-    """Reads the ledger and the certificates of this cluster's rehearsals."""
-
-    def __init__(self, inventory: Inventory) -> None:
-        self._hbase = hbase_of(inventory, timeout_s=5) if inventory.topology.in_group("hbase_thrift") else None
-        self._records = runs(inventory.topology)
-        self._certificates: dict[str, dict[str, Any]] = {}
-        self._compared = RunComparisons()
-        self._verdict: Mapping[str, Any] = {}  # of the last `ledger`
-        self._checked_table: str | None = ""  # the identity of `events` at that time; None until the next reading
-
-    def note(self, report: Mapping[str, Any]) -> None:
-        """Record the result of `ledger --json`, which also knows spools and events of real phones."""
-        self._compared.note({run["run"]: run["missing"] for run in report.get("runs", ())})
-        self._verdict, self._checked_table = report.get("verdict", {}), None
-
-    def _reasons(self, outcome: Outcome) -> list[str]:
-        return list(self._verdict["reasons"]) if self._verdict.get("outcome") == outcome.value else []
-
-    def read(self) -> Proof:
-        """All totals except `waiting`, which comes from the shippers."""
-        if self._hbase is None:
-            raise SourceUnavailable("no ledger, since this topology has no hbase/thrift")
-        rows, table = everything(self._hbase), self._hbase.identity()
-        if self._checked_table is None:
-            self._checked_table = table
-        doubts = self._reasons(Outcome.NOT_PROVED)
-        if table != self._checked_table and not all(row.is_of(table) for row in rows.values()):
-            doubts.append("the table events was replaced: press C")
-        folders = audit_runs.recent_runs(self._records, (segment.source for segment in rows), MAX_RUNS)
-        certificates = {folder: self._certificate(folder) for folder in folders}
-        runs_ = [certificate for certificate in certificates.values() if certificate]
-        comparing = sum(
-            _updates_being_compared(folder) for folder, certificate in certificates.items() if not certificate
-        )
-        wrong = {LOST: "missing in the spool", CORRUPT: "corrupt", GATED: "too many dead letters"}
-        return Proof(
-            sent=sum(run["sent"] for run in runs_) + comparing,
-            stored=sum(row.stored for row in rows.values()),
-            duplicates=sum(run["duplicates"] for run in runs_),
-            dead=sum(row.dead for row in rows.values()),
-            missing=sum(self._compared.last(run)[0] for run in runs_),
-            comparing=comparing,
-            at_ms=time.time_ns() // 1_000_000,
-            checked_ms=max((self._compared.last(run)[1] for run in runs_), default=0),
-            problems=(
-                *(f"{segment}: {wrong[row.state]}" for segment, row in rows.items() if row.state in wrong),
-                *self._reasons(Outcome.FAILED),
-            ),
-            doubts=tuple(doubts),
-        )
-
-    def _certificate(self, folder: Path) -> dict[str, Any] | None:
-        path = folder / "certificate.json"
-        try:
-            changed = path.stat().st_mtime_ns
-            known = self._certificates.get(folder.name)
-            if known is None or known["changed"] != changed:
-                known = {**json.loads(path.read_text()), "changed": changed}
-                self._certificates[folder.name] = known
-            return known
-        except (OSError, ValueError):
-            return None  # the rehearsal is running or was aborted
-
-    def close(self) -> None:
-        if self._hbase:
-            self._hbase.close()
-
-
-def _updates_being_compared(folder: Path) -> int:
-    """The number of updates of a rehearsal that is being compared, or 0 if it was aborted."""
-    if started_ms(folder.name) < time.time_ns() // 1_000_000 - READ_BACK_S * 1000:
-        return 0
-    try:
-        return int(json.loads((folder / "run.json").read_text())["burst"]["plan"]["updates"])
-    except (OSError, ValueError, KeyError, TypeError):
-        return 0
-
-
-def _checked_ms(certificate: Mapping[str, Any]) -> int:
-    return max(int(certificate["changed"]) // 1_000_000, started_ms(certificate["run"]))
 
 
 class Hosts:

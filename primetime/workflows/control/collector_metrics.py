@@ -97,8 +97,8 @@ def read_state(where: tuple[str, int]) -> CollectorState | None:
 def read(metrics: str) -> CollectorState | None:
     """Parse a collector's metrics. Returns None for other metrics."""
     events = EVENTS.findall(metrics)
-    return (
-        CollectorState(sum(int(float(value)) for value in events), "0" not in READY.findall(metrics))
-        if events
-        else None
-    )
+    if not events:
+        return None
+    accepted = sum(int(float(value)) for value in events)
+    is_ready = "0" not in READY.findall(metrics)
+    return CollectorState(accepted, is_ready)

@@ -9,6 +9,7 @@ from typing import Any
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.paths import program_beside
 from primetime.drivers.processes.node import ProcessNode
 from primetime.logs.files import last_lines
 from primetime.logs.line import Line, parse
@@ -16,20 +17,13 @@ from primetime.logs.query import in_log_store
 
 LOG_LINES = 40
 
-_INSPECT = (
-    "systemctl list-units --all --plain --no-legend --no-pager 'primetime-*.service' "
-    "| awk '$2 != \"not-found\" && !/^primetime-(retry@.* dead |disk-watch@)/ {print $1, $4}'; echo ==; "
-    f"journalctl -n {LOG_LINES} --no-pager -o short-iso -u 'primetime-*'; echo ==; "
-    "cat /run/primetime-shipper/status.json 2>/dev/null; echo; echo ==; "
-    "cut -d' ' -f1 /proc/loadavg; awk '/MemTotal/ {t=$2} /MemAvailable/ {a=$2} END {print a, t}' /proc/meminfo; "
-    "df --output=pcent,avail -h / | tail -n 1"
-)
+_INSPECT = f"LOG_LINES={LOG_LINES}\n" + program_beside(__file__, "inspect_node.sh")
 
 
 def read_details(node: str, ssh_config: str, local: bool) -> dict[str, Any]:
     """Details of a node: services, log, load, memory and disk."""
     try:
-        done = ssh.Host(ssh_config, node).attempt(f"set +e; {_INSPECT}", within_s=10)
+        done = ssh.Host(ssh_config, node).attempt(_INSPECT, within_s=10)
     except ssh.TimedOut:
         return {"trouble": f"{node} is unreachable"}
     parts = done.stdout.decode(errors="replace").split("==\n")
@@ -84,8 +78,8 @@ def parse_metrics(text: str, around: bool) -> Iterator[tuple[str, str]]:
     """
     load, memory, disk = text.splitlines()
     free, total = (int(kib) / (1 << 20) for kib in memory.split())
-    used, left = disk.split()
-    of = " of this machine" if around else ""
-    yield f"load{of}", load
-    yield f"memory{of}", f"{free:.1f} of {total:.1f} GiB free"
-    yield f"disk{of}", f"{used} used, {left} free"
+    used, available = disk.split()
+    whose = " of this machine" if around else ""
+    yield f"load{whose}", load
+    yield f"memory{whose}", f"{free:.1f} of {total:.1f} GiB free"
+    yield f"disk{whose}", f"{used} used, {available} free"

@@ -36,16 +36,16 @@ class OwnCommands:
 
     def run(
         self,
-        words: list[str],
+        arguments: list[str],
         topology: str,
         say: Callable[[str], None],
         is_cleanup: bool = False,
         codes: tuple[int, ...] = (0, 3),
     ) -> dict[str, Any]:
-        """The result of `primetime WORDS --json -t TOPOLOGY`, if its exit code is one of `codes`."""
+        """The result of `primetime ARGUMENTS --json -t TOPOLOGY`, if its exit code is one of `codes`."""
         if self._ended.is_set() and not is_cleanup:
             raise PrimetimeError("the live page is stopping")
-        command = [sys.executable, "-P", "-m", "primetime", *words, "-t", topology, "--json"]
+        command = [sys.executable, "-P", "-m", "primetime", *arguments, "-t", topology, "--json"]
         child = subprocess.Popen(
             dies_with_parent(command),
             stdin=subprocess.DEVNULL,
@@ -70,14 +70,16 @@ class OwnCommands:
             raise
         finally:
             self._children.discard(child)
-        if child.returncode not in codes or not out or not out[-1].startswith("{") or out[-1].startswith(_ERROR_PREFIX):
-            raise PrimetimeError(errors[-1] if errors else f"{words[0]} failed with exit code {child.returncode}")
-        return dict(json.loads(out[-1]))
+        last_line = out[-1] if out else ""
+        has_result = last_line.startswith("{") and not last_line.startswith(_ERROR_PREFIX)
+        if child.returncode not in codes or not has_result:
+            raise PrimetimeError(errors[-1] if errors else f"{arguments[0]} failed with exit code {child.returncode}")
+        return dict(json.loads(last_line))
 
 
-def group_digits(words: str) -> str:
+def group_digits(text: str) -> str:
     """Format numbers: 100000 becomes 100,000."""
-    return re.sub(r"\b\d{4,}\b", lambda match: f"{int(match[0]):,}", words)
+    return re.sub(r"\b\d{4,}\b", lambda match: f"{int(match[0]):,}", text)
 
 
 def _forward_progress(child: subprocess.Popen[str], say: Callable[[str], None], errors: list[str]) -> None:
@@ -87,7 +89,8 @@ def _forward_progress(child: subprocess.Popen[str], say: Callable[[str], None], 
         try:
             step = json.loads(line)["step"]
         except (ValueError, TypeError, KeyError):
-            errors += [line.strip().removeprefix("primetime: ")] if line.strip() else []
+            if line.strip():
+                errors.append(line.strip().removeprefix("primetime: "))
             continue
         if step:
             say(group_digits(step))

@@ -17,9 +17,10 @@ from primetime.stage.poller import Expiry
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import Row
 from primetime.topology import load
-from primetime.workflows.control import cluster_readers
-from primetime.workflows.control.cluster_readers import PollSelector, RunComparisons, map_areas, queues
+from primetime.workflows.control import ledger_reader
+from primetime.workflows.control.cluster_readers import PollSelector, map_areas, queues
 from primetime.workflows.control.collector_metrics import CollectorState, CounterSum, read
+from primetime.workflows.control.ledger_reader import RunComparisons
 from primetime.workflows.control.node_details import parse_metrics
 from primetime.workflows.control.own_commands import group_digits
 from primetime.workflows.control.snapshot import Poll, Queue
@@ -143,9 +144,9 @@ def test_a_later_count_replaces_the_certificate_s_numbers() -> None:
 def test_a_replaced_table_and_a_failed_ledger_stay_on_the_page(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     hbase = SimpleNamespace(identity=lambda: "first")
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
-    monkeypatch.setattr(cluster_readers, "hbase_of", lambda *_, **__: hbase)
-    monkeypatch.setattr(cluster_readers, "everything", lambda _: {SegmentId(f"{'0' * 26}-w00", 1): Row(table="first")})
-    books = cluster_readers.LedgerReader(SimpleNamespace(topology=load("demo")))
+    monkeypatch.setattr(ledger_reader, "hbase_of", lambda *_, **__: hbase)
+    monkeypatch.setattr(ledger_reader, "everything", lambda _: {SegmentId(f"{'0' * 26}-w00", 1): Row(table="first")})
+    books = ledger_reader.LedgerReader(SimpleNamespace(topology=load("demo")))
     assert books.read().doubts == ()
     hbase.identity = lambda: "second"
     assert "was replaced" in books.read().doubts[0]
