@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from primetime.core import launcher
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
@@ -98,7 +99,9 @@ class ProcessesProvider(ThisMachineProvider):
         raise self.topology.needs_hosts("down --node")
 
     def obstacles(self) -> Obstacles:
-        return super().obstacles()._replace(converge="needs hosts: run the demo as root")
+        started = launcher.current()
+        remedy = "the demo as root" if started.is_direct else started.use_hosts()
+        return super().obstacles()._replace(converge=f"needs hosts: run {remedy}")
 
     def list_undeclared(self) -> list[str]:
         return sorted({node.name for node in self._driver.nodes()} - {node.name for node in self.topology.nodes})
