@@ -3,10 +3,12 @@
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from itertools import pairwise
 from types import SimpleNamespace
 
+import msgspec
 import pytest
 
 from primetime.core.event import ulid
@@ -136,3 +138,15 @@ def test_a_burst_leaves_the_poll_of_any_other_cluster_alone(page):
     page.press("burst")
     assert page.director.cluster.ballots == [None]
     assert not page.room.current().marks
+
+
+def test_only_a_final_result_without_an_accepted_loss_is_complete(page, monkeypatch):
+    page.press("open")
+    page.vote(1)
+    assert not page.room.on_screen()["is_complete"]
+    page.press("close")
+    wait_for(lambda: page.room.on_screen()["is_complete"])
+    poll = page.room.current()
+    lossy = msgspec.structs.replace(poll.result, compared=(*poll.result.compared, "a loss was accepted"))
+    monkeypatch.setattr(page.room, "current", lambda: replace(poll, result=lossy))
+    assert not page.room.on_screen()["is_complete"]

@@ -419,6 +419,7 @@ def test_nothing_missing_needs_a_store_that_answers_and_no_doubt(browser: Any, r
         assert (text(browser, "missing") == "0") == (not damage)
 
 
+@pytest.mark.gate
 def test_no_tick_while_a_collector_is_away_or_events_are_not_compared(browser: Any, running: Running) -> None:
     def shows(*figures: str) -> None:
         wait_for(lambda: tuple(text(browser, each) for each in ("waiting", "missing", "mark")) == figures, figures[-1])
