@@ -51,9 +51,9 @@ class Redis(RoleSettings):
     port: int = 6379  # port for clients
     open_files: int = 16_384  # limit of open files; it grows if the shippers need more than 10,000 connections
     # Memory limit of its data. 0: half of the host's memory without the system's. Only half, because while Redis
-    # rewrites its file, each changed page exists twice, and a burst changes all pages. The demo's 112 MiB are enough
-    # for five bursts of a million by the same million users within 40 minutes, or 600,000 to 900,000 counted votes,
-    # each of which is kept with its user. When it is full, counting waits, but storing continues.
+    # rewrites its file, each changed page exists twice, and a burst changes all pages. The demo's 176 MiB are enough
+    # for a poll with a million votes, each of which is kept with its user. When it is full, counting waits, but
+    # storing continues.
     maxmemory_mb: int = 0
     # when Redis syncs its file; if a crash loses the last second of counts, they are counted again from HBase
     appendfsync: Literal["always", "everysec", "no"] = "everysec"
