@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from bisect import bisect_left
 from itertools import pairwise
 
@@ -20,22 +21,25 @@ class Window:
     def __init__(self) -> None:
         self._times: list[float] = []
         self._totals: list[int] = []
+        self._lock = threading.RLock()  # one thread adds, and others read
 
     @property
     def total(self) -> int:
         """The last reading."""
-        return self._totals[-1] if self._totals else 0
+        with self._lock:
+            return self._totals[-1] if self._totals else 0
 
     def add(self, at_s: float, total: int) -> None:
         """Add a reading with its time (CLOCK_MONOTONIC seconds), which must not decrease."""
-        if self._times and (total < self._totals[-1] or at_s > self._times[-1] + WINDOW_S):
-            self._times = []
-            self._totals = []
-        self._times.append(at_s)
-        self._totals.append(total)
-        old = bisect_left(self._times, at_s - HISTORY_S - WINDOW_S) - 1
-        if old > 0:
-            del self._times[:old], self._totals[:old]
+        with self._lock:
+            if self._times and (total < self._totals[-1] or at_s > self._times[-1] + WINDOW_S):
+                self._times = []
+                self._totals = []
+            self._times.append(at_s)
+            self._totals.append(total)
+            old = bisect_left(self._times, at_s - HISTORY_S - WINDOW_S) - 1
+            if old > 0:
+                del self._times[:old], self._totals[:old]
 
     def within(self, now_s: float, span_s: float = WINDOW_S) -> int:
         """The increase during the last `span_s` seconds."""
@@ -54,11 +58,12 @@ class Window:
 
     def _at(self, at_s: float) -> float:
         """The counter at a given time, interpolated between readings."""
-        place = bisect_left(self._times, at_s)
-        if place == len(self._times):
-            return self.total
-        if place == 0:
-            return self._totals[0]
-        (t0, t1) = self._times[place - 1 : place + 1]
-        (n0, n1) = self._totals[place - 1 : place + 1]
-        return n0 + (at_s - t0) / (t1 - t0) * (n1 - n0)
+        with self._lock:
+            place = bisect_left(self._times, at_s)
+            if place == len(self._times):
+                return self.total
+            if place == 0:
+                return self._totals[0]
+            (t0, t1) = self._times[place - 1 : place + 1]
+            (n0, n1) = self._totals[place - 1 : place + 1]
+            return n0 + (at_s - t0) / (t1 - t0) * (n1 - n0)
