@@ -20,7 +20,8 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from hashlib import blake2b
 from itertools import product
 from operator import truediv
@@ -194,19 +195,18 @@ def redis_server(folder: Path) -> Iterator[str]:
         process.wait()
 
 
-def cpu_s(code: Path, sink: str, spool: Path, where: str, events: int, forgotten: Sequence[str]) -> float:
-    """Return the CPU seconds of a revision's sink for a copy of the spool."""
-    copy = spool.with_name("copy")
-    shutil.copytree(spool, copy, copy_function=lambda source, target: Path(target).hardlink_to(source))
-    try:
+def cpu_s(code: Path, sink: str, spool: Path, port: str, events: int, forgotten: Sequence[str]) -> float:
+    """Return the CPU seconds of a revision's sink for a copy of the spool. `port` is that of the RegionServer."""
+    with tempfile.TemporaryDirectory(dir=spool.parent) as name, ExitStack() as servers:
+        copy = Path(name, "spool")
+        shutil.copytree(spool, copy, copy_function=os.link)
+        where = port if sink == "hbase" else servers.enter_context(redis_server(Path(name)))
         variables = {"PYTHONPATH": str(code), "EVENTS": str(events), "FORGOTTEN": " ".join(forgotten)}
         command = [sys.executable, "-B", "-c", _SHIP, sink, str(copy), where]
         done = subprocess.run(command, env=os.environ | variables, cwd=code, capture_output=True, text=True)
-        if done.returncode:
-            raise PrimetimeError(f"the {sink} lane of {code} failed: {done.stderr[-1000:]}")
-        return float(done.stdout)
-    finally:
-        shutil.rmtree(copy)
+    if done.returncode:
+        raise PrimetimeError(f"the {sink} lane of {code} failed: {done.stderr[-1000:]}")
+    return float(done.stdout)
 
 
 def _build_library(code: Path) -> None:
@@ -217,12 +217,14 @@ def _build_library(code: Path) -> None:
 
 
 def measure(codes: Mapping[str, Path], spool: Path, events: int, lists: Sequence[list[str]], rounds: int) -> Took:
+    """All lanes of one sink run at once, so that a machine's changing speed affects them alike."""
     took: Took = defaultdict(list)
-    with region_server() as port:
-        for _, side, names in product(range(rounds), codes, lists):
-            took["hbase", side, len(names)].append(cpu_s(codes[side], "hbase", spool, port, events, names))
-            with redis_server(spool.parent) as path:
-                took["redis", side, len(names)].append(cpu_s(codes[side], "redis", spool, path, events, names))
+    cases = list(product(codes, lists))
+    with region_server() as port, ThreadPoolExecutor(len(cases)) as pool:
+        for _, sink in product(range(rounds), SINKS):
+            lanes = [pool.submit(cpu_s, codes[side], sink, spool, port, events, names) for side, names in cases]
+            for (side, names), lane in zip(cases, lanes, strict=True):
+                took[sink, side, len(names)].append(lane.result())
     return took
 
 
