@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,12 +17,13 @@ from tests.support.hosts.live_page import ask
 from tests.support.stage_page import press, sized, text
 from tests.support.waiting import CLUSTER_S, wait_for
 
-# Notes each change of the main screen, since a busy machine would poll too seldom.
+# Notes each state of the main screen, since a busy machine would poll too seldom.
 RECORD = """
 const all = (selector) => [...document.querySelectorAll(selector)]
 const digits = (element) => Number(element.textContent.replace(/\\D/g, ""))
 window.frames_ = []
-new MutationObserver(() => frames_.push({
+const note = (frame) => frame === frames_.at(-1) || frames_.push(frame)
+new MutationObserver(() => note(JSON.stringify({
   number: digits(document.getElementById("last")),
   question: document.getElementById("poll-name").firstChild.data,
   count: digits(document.querySelector("#poll-name small")),
@@ -30,7 +32,7 @@ new MutationObserver(() => frames_.push({
   leader: document.querySelector("#choices .leads .choice")?.textContent ?? "",
   mark: document.getElementById("mark").textContent,
   is_covered: document.getElementById("code").open,
-})).observe(document.querySelector(".poll"), { subtree: true, childList: true })
+}))).observe(document.querySelector(".poll"), { subtree: true, childList: true })
 """
 
 
@@ -79,7 +81,8 @@ class Presenter:
         ended = self._state(action)
         assert ended["state"] == "done", ended["line"]
         wait_for(lambda: ended["line"] in self.text("told"), "its line")
-        return [Frame(**frame) for frame in self.browser.execute_script("return frames_")]
+        frames = json.loads(self.browser.execute_script("return `[${frames_}]`"))
+        return [Frame(**frame) for frame in frames]
 
     def _state(self, action: str) -> dict[str, Any]:
         return next(each for each in ask(self.url, "/snapshot")["moments"] if each["id"] == action)
@@ -89,7 +92,7 @@ class Presenter:
 def presenter(url: str, folder: Path) -> Iterator[Presenter]:
     """Screenshots go to the folder STAGE_SCREENSHOTS, to be looked at."""
     with chromium(folder / "profile") as browser:
-        sized(browser, 1280, 720)
+        sized(browser, 1280, 720, motion="reduce")  # animations cost much CPU time without a GPU
         browser.get(url)
         wait_for(lambda: "HBase" in text(browser, "places") and text(browser, "choices"), "the page")
         browser.execute_script(RECORD)

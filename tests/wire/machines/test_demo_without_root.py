@@ -160,7 +160,7 @@ def test_the_audience_sees_its_question_race_to_a_proved_winner(cluster, tmp_pat
 
         page.watch("o", "open")
         page.wait_for("board-state", "Voting is open · 0 votes")
-        assert not page.is_displayed("large-code") and "stage --share" in page.text("no-invitation")
+        assert not page.is_displayed("large-code") and " --share" in page.text("no-invitation")
         assert {frame.question for frame in page.watch("v", "vote")} == {QUESTION}
         page.wait_for("last", "2,000")
         page.save("4-room")

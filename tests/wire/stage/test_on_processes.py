@@ -30,7 +30,7 @@ from tests.conftest import Cli
 from tests.support.browser import chromium
 from tests.support.hosts.live_page import GOAL, ask, by_hand, played
 from tests.support.servers.process_cluster import NAME, process_cluster
-from tests.support.stage_page import press, text
+from tests.support.stage_page import press, sized, text
 from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.long
@@ -155,7 +155,8 @@ FIGURES = ("last", "burst-sent", "burst-stored", "burst-repeats", "waiting", "mi
 
 
 def vote_by_phone(url, vote):
-    request = urllib.request.Request(f"http://{urlsplit(url).netloc}/votes", json.dumps(vote).encode())
+    origin = f"http://{urlsplit(url).netloc}"
+    request = urllib.request.Request(f"{origin}/votes", json.dumps(vote).encode(), {"Origin": origin})
     with urllib.request.urlopen(request, timeout=60) as answer:
         assert answer.status == 204
 
@@ -172,6 +173,7 @@ def test_each_figure_equals_its_source_after_a_kill_and_repeats(demo, url, tmp_p
     before = demo.json("ledger")["totals"]["stored"]
     vote = {"id": ulid(int(time.time() * 1000), 1), "user": "phone-00000001", "choice": "a", "pos_ms": START_MS}
     with chromium(tmp_path / "profile") as browser:
+        sized(browser, 1280, 720, motion="reduce")
         browser.get(url)
         wait_for(lambda: "Voting is open" in text(browser, "poll-name"), "the page")
         press(browser, "b", "k")

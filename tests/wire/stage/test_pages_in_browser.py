@@ -36,7 +36,7 @@ from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import Poll
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
-from primetime.workflows.control.snapshot import Curve, Node
+from primetime.workflows.control.snapshot import Curve, LastBurst, Node
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot
 from tests.support.rehearsal.certificates import PASSED
@@ -260,6 +260,27 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, told, n
     pieces = in_hbase.read_ballots(hbase, SHOW, result.poll.result.ballots_sha256)
     browser.get(notary.write(result, pieces, brand, tmp_path / "notary").as_uri())
     assert problems + faults(browser, f"poll-{name}-notary") == []
+
+
+@pytest.mark.parametrize(("name", "language", "has_curve"), [("teams", "de", False), ("twenty", "nl", True)])
+def test_a_demo_s_vote_fits_the_main_screen(browser, told, name, language, has_curve, tmp_path):
+    spec, brand, hbase = replace(POLLS[name], counts="live"), brand_of(language, tmp_path), ReadHbase()
+    room = Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True, is_demo=True)
+    room._votes = {("final", 1): {"a": 352_000, "b": 410_000, "c": 240_000}}
+    Operator(None, hbase, spec).open(RECEIVED_MS)
+    wait_for(room.takes_invented_votes, "the opening")
+    told.counted = "accepted"
+    leave(browser)
+    with stage(told, audience=Audience(SHOW, [], room=room), brand=brand, price=price_of(load("demo"))) as running:
+        running.watch.room = room
+        running.director.last_burst = LastBurst(1_000_000, RECEIVED_MS, 1_000_000, 21.5, 1_000_000, 40)
+        if has_curve:
+            running.watch._curve = Curve("quiz-20261114", (900, 2593, 400, 700), ((0, 120_000, "The first question"),))
+        open_(browser, running)
+        wait_for(lambda: text(browser, "last") == "1.002.000" and "HBase" in text(browser, "places"), "the count")
+        assert "21,5" in text(browser, "hero-2")
+        assert faults(browser, f"demo-{language}") == []
+        leave(browser)
 
 
 ON_TOP = "return document.elementFromPoint(innerWidth / 2, innerHeight / 2).closest('dialog')?.id"
