@@ -30,7 +30,7 @@ NEWER_OPTIONS = {
     "converge": {"--hotfix": 7},
     "demo": {"--during-show": 5},
     "events": {"--follow": 4, "--viewer": 8},
-    "rehearse": {"--direct": 4},
+    "rehearse": {"--direct": 4, "--choice": 10},
     "restore": {"--during-show": 4},
     "roll": {"--hotfix": 7, "--dry-run": 10},
     "show": {"--during-show": 9},
