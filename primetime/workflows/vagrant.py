@@ -174,7 +174,8 @@ def _converge(command: VagrantCommand, names: Sequence[str]) -> list[str]:
 def _after_up(topology: Topology, command: VagrantCommand, names: Sequence[str], reporter: Reporter) -> list[str]:
     """The demo would start all other machines, and it sends events, which a cluster of `primetime up` must not get."""
     states = hosts.existing_states(topology)
-    if not (down := [node.name for node in topology.nodes if states.get(node.name) != "running"]):
+    down = [node.name for node in topology.nodes if states.get(node.name) != "running"]
+    if not down:
         record = guard_record.read(topology)
         return ["converge"] if record and not record.is_demo else ["demo"]
     if command.provision:

@@ -5,14 +5,14 @@ set +e
 
 systemctl list-units --all --plain --no-legend --no-pager 'primetime-*.service' |
     awk '$2 != "not-found" && !/^primetime-(retry@.* dead |disk-watch@)/ {print $1, $4}'
-echo ==
+echo '=='
 
 journalctl -n "${LOG_LINES:?}" --no-pager -o short-iso -u 'primetime-*'
-echo ==
+echo '=='
 
 cat /run/primetime-shipper/status.json 2>/dev/null
 echo
-echo ==
+echo '=='
 
 cut -d' ' -f1 /proc/loadavg
 awk '/MemTotal/ {total = $2} /MemAvailable/ {available = $2} END {print available, total}' /proc/meminfo
