@@ -23,6 +23,7 @@ from primetime.workflows.control.cluster_control import Ballot
 from primetime.workflows.polls import PollControl
 
 LOOK_S = 5.0  # between two chances to end with the live page
+ROOM_VOTES = 50_000  # a round with so many has had a burst, since neither a room nor V gives them
 BATCH = 20  # invented votes in one request
 
 
@@ -103,10 +104,13 @@ class _PollActions:
         """Each burst has a round of its own. An opening frees the ballots of the last one in the demo's small Redis."""
         act.print(act.text("opening"))
         poll = self._room.current()
+        earlier_votes = 0
         if self._has_burst(act, poll):
             self._control(poll.name).close()
             poll = self._open(act, poll, again=True)
         else:
+            if self._room.is_open(poll):
+                earlier_votes = self._room.on_screen()["total"]
             poll = self._open_on_screen(act)
         phones = act.text("phones", count=act.goal)
         act.print(act.text("voting", phones=phones))
@@ -114,8 +118,9 @@ class _PollActions:
         certificate = act.burst(actions.BURST_S, ballot, poll.opened_ms)
         line = require_passed(certificate, f"{act.text('have_voted', phones=phones)} {summary(certificate, act.texts)}")
         if act.cluster.nodes("redis"):
-            actions.wait_for_tally(act, poll.name, certificate["acked"])
-            act.wait(lambda: self._room.on_screen()["total"] >= certificate["acked"], "waiting for the count")
+            votes = earlier_votes + certificate["acked"]
+            actions.wait_for_tally(act, poll.name, votes)
+            act.wait(lambda: self._room.on_screen()["total"] >= votes, "waiting for the count")
         return line
 
     def _has_burst(self, act: ActionContext, poll: Poll) -> bool:
@@ -124,7 +129,7 @@ class _PollActions:
             return False
         act.cluster.require_same()
         is_last_burst = act.last_burst is not None and act.last_burst.opened_ms == poll.opened_ms
-        return is_last_burst or self._room.on_screen()["total"] >= act.goal
+        return is_last_burst or self._room.on_screen()["total"] >= min(act.goal, ROOM_VOTES)
 
     def _next_ranking(self, poll: Poll) -> tuple[str, ...]:
         """The choices in a random order, with another winner than last time."""

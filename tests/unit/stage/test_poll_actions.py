@@ -134,6 +134,15 @@ def test_each_burst_of_a_demo_has_a_round_of_its_own_and_another_winner(page):
     assert page.director.last_burst.opened_ms == page.room.current().opened_ms
 
 
+@pytest.mark.parametrize("page", [True], indirect=True)
+@pytest.mark.parametrize(("votes", "round_"), [(2_000, 1), (100_000, 2)])
+def test_a_million_joins_the_room_s_votes_but_not_the_burst_of_an_earlier_page(page, votes, round_):
+    page.press("open")
+    page.director.goal, page.room._votes = 1_000_000, {("final", 1): {"a": votes}}
+    page.press("burst")
+    assert page.room.current().round == round_
+
+
 def test_a_burst_leaves_the_poll_of_any_other_cluster_alone(page):
     page.press("burst")
     assert page.director.cluster.ballots == [None]
