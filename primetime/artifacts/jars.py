@@ -58,12 +58,13 @@ def unpacked_folder() -> Path:
 
 def check(jars: Path, lock: Path) -> None:
     """Compare a folder with a lock file. PrimetimeError names the first jar that is different, missing or extra."""
-    wanted, actual = read_lock(lock), _sums(jars)
+    wanted = read_lock(lock)
+    actual = _sums(jars)
     wrong = [name for name in sorted(wanted.keys() | actual.keys()) if wanted.get(name) != actual.get(name)]
     if not wrong:
         return
     altered = [name for name in wrong if name in wanted and name in actual]
-    name, repository = (altered or wrong)[0], cache() / "m2"
+    name = (altered or wrong)[0]
     others = f" (and {len(wrong) - 1} more)" if len(wrong) > 1 else ""
     problem = (
         f"{name}{others}: {lock} expects sha256 {wanted.get(name, 'of no such jar')}, but Maven downloaded "
@@ -71,9 +72,10 @@ def check(jars: Path, lock: Path) -> None:
     )
     if not altered:
         raise PrimetimeError(problem, hint=f"if you have changed {POM}, run {lock_command(lock.parent)}")
-    kept = next(iter(sorted(repository.rglob(name))), repository)
+    repository = cache() / "m2"
+    download = min(repository.rglob(name), default=repository)
     raise PrimetimeError(
-        f"{problem}: remove {kept} and run the command again. If it still differs, the repository "
+        f"{problem}: remove {download} and run the command again. If it still differs, the repository "
         "serves another file than the one that was locked",
         hint="find out why before you use it",
     )

@@ -42,13 +42,21 @@ def groups_of(role: str, marked: Sequence[object], constant: object = None) -> l
 
     Raises UsageError for a group that the role does not have, since the check would run nowhere.
     """
-    named = [str(name).replace("/", "_") for name in marked or ([] if constant is None else [constant])]
+    if marked:
+        given = list(marked)
+        source = "the mark daemon"
+        other_cure = ""
+    else:
+        given = [] if constant is None else [constant]
+        source = "GROUP"
+        other_cure = ", or rename the constant"
+    named = [str(name).replace("/", "_") for name in given]
     known = role_groups(role)
     for name in named:
         if name not in known:
             raise UsageError(
-                f"{'the mark daemon' if marked else 'GROUP'} names {name}, which is no group of {role or 'any role'}",
-                hint=f"choose from {', '.join(known)}{'' if marked else ', or rename the constant'}",
+                f"{source} names {name}, which is no group of {role or 'any role'}",
+                hint=f"choose from {', '.join(known)}{other_cure}",
             )
     return list(dict.fromkeys(named)) or [role]
 

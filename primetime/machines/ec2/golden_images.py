@@ -42,8 +42,8 @@ def bake(services: Aws, topology: Topology, progress: Progress, renew: Callable[
     """
     groups = [group for group in cloud_of(topology).groups if group.scales]
     existing = find(services, topology.name) if topology.image in RELEASES else {}
-    begun = choose_base_images(services, topology, existing)
-    return [_Baker(services, topology, group, begun[group.name], progress, renew).bake() for group in groups]
+    base_images = choose_base_images(services, topology, existing)
+    return [_Baker(services, topology, group, base_images[group.name], progress, renew).bake() for group in groups]
 
 
 def remove_snapshots(
@@ -97,7 +97,7 @@ class _Baker:
             if image and image.values["state"] == "available":
                 self._terminate_builder_and_prune_images(existing)
                 return image.id
-            step = self._next(existing, image)
+            step = self._take_next_step(existing, image)
             if step != reported:
                 self._progress(f"image of {self._group.name}: {step}")
                 reported = step
@@ -109,7 +109,7 @@ class _Baker:
             pause(POLL_S)
             self._renew()
 
-    def _next(self, found: Mapping[Key, ExistingResource], image: ExistingResource | None) -> str:
+    def _take_next_step(self, existing: Mapping[Key, ExistingResource], image: ExistingResource | None) -> str:
         """Make the next call, if one is due; returns what to wait for."""
         if image and image.values["state"] == "pending":
             return f"waiting for {image.id}"
@@ -118,60 +118,62 @@ class _Baker:
                 f"image {image.id} of group {self._group.name} is {image.values['state']}",
                 hint="remove it in the AWS console, then run the command again",
             )
-        machine = found.get(("baking", self._group.name))
+        machine = existing.get(("baking", self._group.name))
         if machine and machine.values["version"] != self._version:
-            self._end(machine)
+            self._terminate(machine)
             return f"terminating {machine.id}, which was configured for an outdated declaration"
         if machine is None:
-            return f"{self._launch(found)} converges, verifies and cleans itself up"
+            return f"{self._launch(existing)} converges, verifies and cleans itself up"
         if machine.extra != "stopped":
             return f"{machine.id} converges, verifies and cleans itself up"
         self._require_verified(machine)
-        return f"waiting for {self._take(machine)}"
+        return f"waiting for {self._create_image(machine)}"
 
-    def _launch(self, found: Mapping[Key, ExistingResource]) -> str:
+    def _launch(self, existing: Mapping[Key, ExistingResource]) -> str:
         """Start a machine like the group's members, but without a spool and outside of the scaling group."""
-        context = StepContext(self._aws, self._topology, found, self._progress)
-        marks = {**owner_tags(self._topology, self._group.name), BAKE: self._version}
-        return run_baking(context, self._group, self._base, marks, {"DeviceName": SPOOL_DEVICE, "NoDevice": ""})
+        context = StepContext(self._aws, self._topology, existing, self._progress)
+        owner_and_version = {**owner_tags(self._topology, self._group.name), BAKE: self._version}
+        return run_baking(
+            context, self._group, self._base, owner_and_version, {"DeviceName": SPOOL_DEVICE, "NoDevice": ""}
+        )
 
     def _require_verified(self, machine: ExistingResource) -> None:
         key = ec2_names.log(self._group.name, machine.id)
         log = (self._aws.read(self._topology.name, key) or b"").decode(errors="replace")
         if DONE not in log:
-            self._end(machine)
+            self._terminate(machine)
             last = (log.strip().splitlines() or ["it left no log"])[-1]
             raise PrimetimeError(
                 f"{machine.id} failed the checks of group {self._group.name} ({last}), so no image was created: its "
                 f"log is in the topology's bucket: {key}"
             )
 
-    def _take(self, machine: ExistingResource) -> str:
-        marks = {**owner_tags(self._topology, self._group.name), BAKE: self._version, BASE: self._base}
-        given = [{"ResourceType": kind, "Tag": tags(marks)} for kind in ("image", "snapshot")]
+    def _create_image(self, machine: ExistingResource) -> str:
+        owner_and_version = {**owner_tags(self._topology, self._group.name), BAKE: self._version, BASE: self._base}
+        specification = [{"ResourceType": kind, "Tag": tags(owner_and_version)} for kind in ("image", "snapshot")]
         try:
-            made = self._aws.ec2.connection.invoke(
+            answer = self._aws.ec2.connection.invoke(
                 "CreateImage",
                 InstanceId=machine.id,
                 Name=f"{self._topology.name}-{self._group.name}-{self._version}",
-                TagSpecification=given,
+                TagSpecification=specification,
             )
         # an earlier call succeeded, but its answer was lost; the next look finds the image by its tags
         except AlreadyExists:
             return "the existing image"
-        return str(made["imageId"])
+        return str(answer["imageId"])
 
-    def _terminate_builder_and_prune_images(self, found: Mapping[Key, ExistingResource]) -> None:
+    def _terminate_builder_and_prune_images(self, existing: Mapping[Key, ExistingResource]) -> None:
         """Terminate the machine and remove images that no rollback needs."""
-        if machine := found.get(("baking", self._group.name)):
-            self._end(machine)
-        every = [each for each in found.values() if each.kind == "image"]
-        mine = [each for each in every if each.values["group"] == self._group.name]
-        old = sorted(mine, key=lambda each: str(each.values["made"]))[:-RETAINED_IMAGES]
+        if machine := existing.get(("baking", self._group.name)):
+            self._terminate(machine)
+        all_images = [each for each in existing.values() if each.kind == "image"]
+        of_group = [each for each in all_images if each.values["group"] == self._group.name]
+        old = sorted(of_group, key=lambda each: str(each.values["made"]))[:-RETAINED_IMAGES]
         for each in old:
             self._progress(f"remove image {each.id}")
             self._aws.ec2.connection.invoke("DeregisterImage", ImageId=each.id)
-        remove_snapshots(self._aws, self._topology.name, [each for each in every if each not in old])
+        remove_snapshots(self._aws, self._topology.name, [each for each in all_images if each not in old])
 
-    def _end(self, machine: ExistingResource) -> None:
+    def _terminate(self, machine: ExistingResource) -> None:
         self._aws.ec2.connection.invoke("TerminateInstances", InstanceId=[machine.id])
