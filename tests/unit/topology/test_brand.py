@@ -80,9 +80,9 @@ def test_each_page_has_the_title_the_logo_the_colours_and_the_language(tmp_path:
     report = page(ReportData("quiz", "demo", Window(NOW, NOW + timedelta(hours=1), ""), brand=own), NOW, "abc")
     style = pages.content(pages.BRAND_CSS, own)
     for text, german in (
-        (pages.content("stage.html", own) + style, ">im Ansturm gesendet<"),
+        (pages.content("stage.html", own) + style, ">in allen Anstürmen und Proben gesendet<"),
         (pages.content("vote.html", own) + style, "Ihre letzte Wahl"),
-        (recording.html(recording.Recording(), own).decode(), ">im Ansturm gesendet<"),
+        (recording.html(recording.Recording(), own).decode(), ">in allen Anstürmen und Proben gesendet<"),
         (report, ">Nicht nachgewiesen<"),
     ):
         assert "&lt;Q&gt; &amp; A" in text and "<Q>" not in text
