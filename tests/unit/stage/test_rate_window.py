@@ -1,7 +1,11 @@
 """The numbers of the last five seconds, calculated from readings of a counter."""
 
+import threading
+from bisect import bisect_left
+
 import pytest
 
+from primetime.stage import rate_window
 from primetime.stage.rate_window import HISTORY_S, STEP_S, Window
 
 
@@ -61,3 +65,20 @@ def test_a_step_of_the_history_keeps_its_value_while_it_moves_left(now: float) -
 def test_old_readings_are_removed() -> None:
     window = filled(600, 4)
     assert len(window._times) < 4 * 70
+
+
+def test_a_counter_that_restarts_during_a_read_waits_for_that_read(monkeypatch) -> None:
+    window = filled(20, 40)
+    restart = threading.Thread(target=window.add, args=(121.0, 0))
+
+    def search_then_restart(times, at_s):
+        place = bisect_left(times, at_s)
+        if restart.ident is None:
+            restart.start()
+            restart.join(0.1)
+        return place
+
+    monkeypatch.setattr(rate_window, "bisect_left", search_then_restart)
+    assert window._at(110.0) == 1400
+    restart.join()
+    assert window.total == 0

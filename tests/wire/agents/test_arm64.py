@@ -110,6 +110,20 @@ def test_the_compiled_loops_give_the_results_of_python(shipper: str, tmp_path: P
     assert " passed, 2 deselected" in output
 
 
+SEARCH_FOR_VIEWERS = """
+from primetime.storage.tables.forgotten import ForgottenViewers
+
+names = ["n" * length for length in range(300)]
+listed = ForgottenViewers(b"salt", frozenset(map(ForgottenViewers(b"salt").hash, names[::2])))
+events = [b'{"user":"%s"}' % name.encode() for name in names]
+print(listed.places(events) == set(range(0, 300, 2)), len(listed.suspects(events)) < 160)
+"""
+
+
+def test_the_compiled_search_finds_forgotten_viewers_and_clears_the_others(shipper: str) -> None:
+    assert arm64.python("-c", SEARCH_FOR_VIEWERS, path=shipper) == "True True\n"
+
+
 @pytest.mark.parametrize(
     ("program", "modules"),
     [
