@@ -40,9 +40,9 @@ DONE, END, PLACE, START, WAIT, PASS = "done", "end", "place", "start", "wait", "
 
 @dataclass(frozen=True)
 class Slot:
-    """`has`: the linked version, and a digest of the unit and environment with which the slot was started."""
+    """`release`: the linked version, and a digest of the unit and environment with which the slot was started."""
 
-    has: tuple[str, str]
+    release: tuple[str, str]
     runs: bool = False
     answers: bool = False  # its health path answers, or it serves and is busy, according to the proxy
 
@@ -56,10 +56,10 @@ def next_step(
 ) -> tuple[str, str]:
     """Return the next (step, slot) on the way from the current state to the `wanted` release."""
     current = slots.get(serving or "")
-    stays = current is not None and current.has == wanted
+    stays = current is not None and current.release == wanted
     target = serving if serving and stays else other(serving)
     slot = slots[target]
-    if slot.has != wanted:
+    if slot.release != wanted:
         return (END if slot.runs or slot.answers else PLACE), target
     if not slot.runs:
         return START, target
@@ -80,10 +80,13 @@ def complaint(before: tuple[int, int], now: tuple[int, int], restarts: int, away
         return "it ended by itself"
     if away_s > AWAY_S:
         return f"its health path has not answered for {away_s:.0f} s"
-    share = [errors / answers if answers else 0 for answers, errors in (before, now)]
-    if now[1] >= ERRORS and share[1] > 2 * share[0] + SHARE:
+    answers, errors = now
+    earlier_answers, earlier_errors = before
+    share = errors / answers if answers else 0
+    earlier_share = earlier_errors / earlier_answers if earlier_answers else 0
+    if errors >= ERRORS and share > 2 * earlier_share + SHARE:
         return (
-            f"{now[1]} of {now[0]} answers were errors (5xx), but only {before[1]} of {before[0]} with the "
+            f"{errors} of {answers} answers were errors (5xx), but only {earlier_errors} of {earlier_answers} with the "
             "previous release"
         )
     return ""
@@ -121,7 +124,7 @@ class Process:
     def link(self, slot: str) -> Path:
         return Path(app_releases.HOME, self.name, slot)
 
-    def shown(self, slot: str) -> dict[str, str]:
+    def unit_state(self, slot: str) -> dict[str, str]:
         command = ["systemctl", "show", "--property=ActiveState,NRestarts,ExecMainStatus", self.unit(slot)]
         properties = subprocess.run(command, capture_output=True, text=True).stdout
         return dict(line.partition("=")[::2] for line in properties.splitlines())
@@ -130,7 +133,7 @@ class Process:
         done = subprocess.run(["systemctl", "--quiet", *words], capture_output=True, text=True)
         return done.stderr.strip()
 
-    def made_of(self) -> str:
+    def setup_digest(self) -> str:
         """Return a digest of everything except the release with which a slot is started."""
         unit = (UNITS / self.unit(SLOTS[0])).read_bytes()  # the other slot's unit only has another name and port
         return hashlib.sha256(ENVIRONMENT.read_bytes() + unit).hexdigest()[:12]
@@ -152,7 +155,7 @@ class Process:
         return {
             slot: Slot(
                 (self.version(slot), self.record["has"].get(slot, "")),
-                self.shown(slot).get("ActiveState") not in ("inactive", "failed"),
+                self.unit_state(slot).get("ActiveState") not in ("inactive", "failed"),
                 self.front.answers(seen[slot]) if slot == self.record["serving"] else is_prompt(seen[slot]),
             )
             for slot in SLOTS
@@ -175,7 +178,7 @@ class Process:
         self.until(lambda: not self.front.answers(self.front.servers()[slot]), f"the proxy still sees {slot}")
 
     def place(self, slot: str, wanted: tuple[str, str]) -> None:
-        version, made_of = wanted
+        version, setup_digest = wanted
         if not app_releases.folder(version).is_dir():
             raise Failed(f"release {version} is not on this host")
         app_releases.touch(version)  # before its start, since some servers read the times only once
@@ -186,7 +189,7 @@ class Process:
         new.unlink(missing_ok=True)
         new.symlink_to(app_releases.folder(version))
         app_releases.rename(new, link)
-        self.save(has={**self.record["has"], slot: made_of})
+        self.save(has={**self.record["has"], slot: setup_digest})
 
     def set_health_path(self, slot: str, version: str) -> None:
         """A release without a path of its own stays with the one that it has in a slot, or gets the topology's."""
@@ -219,7 +222,7 @@ class Process:
             until=now + max(self.config["watch_s"], self.config["drain_within_s"]) if before else now,
             previous=self.version(before) if before else None,
             trouble=None,
-            restarts=int(self.shown(slot).get("NRestarts") or 0),
+            restarts=int(self.unit_state(slot).get("NRestarts") or 0),
             answers={"before": counts(seen[before]) if before else (0, 0), "base": counts(seen[slot])},
         )
         self.begin_watch()  # it does the rest if this is interrupted
@@ -268,7 +271,7 @@ class Process:
 
 def take(process: Process, version: str) -> None:
     process.begin_front()
-    wanted = (version, process.made_of())
+    wanted = (version, process.setup_digest())
     began = time.time()
     ends = None
     while True:
@@ -280,7 +283,7 @@ def take(process: Process, version: str) -> None:
             return
         if step == WAIT:
             ends = ends or time.monotonic() + process.config["healthy_within_s"]
-            restarts = int(process.shown(slot).get("NRestarts") or 0)
+            restarts = int(process.unit_state(slot).get("NRestarts") or 0)
             if restarts < RESTARTS and time.monotonic() < ends:
                 time.sleep(0.1)
                 continue
@@ -313,7 +316,8 @@ def watch(process: Process) -> None:
                 process.route()
                 process.end(standby)
                 return
-            lines, shown = process.front.servers(), process.shown(serving)
+            lines = process.front.servers()
+            unit = process.unit_state(serving)
             line = lines[serving]
             if lines[standby]["status"].startswith("UP"):  # a restarted proxy sends traffic to both slots
                 process.route()
@@ -324,15 +328,15 @@ def watch(process: Process) -> None:
             elif not away_since:
                 away_since = time.monotonic()
             answered = now[0]
-            restarts = int(shown.get("NRestarts") or 0) - record["restarts"]
-            ended = restarts > 0 or shown.get("ActiveState") != "active"
+            restarts = int(unit.get("NRestarts") or 0) - record["restarts"]
+            ended = restarts > 0 or unit.get("ActiveState") != "active"
             why = complaint(
                 record["answers"]["before"],
                 (now[0] - base[0], now[1] - base[1]),
                 ended,
                 time.monotonic() - away_since if away_since else 0,
             )
-            if why and process.shown(standby).get("ActiveState") == "active":
+            if why and process.unit_state(standby).get("ActiveState") == "active":
                 go_back(process, why)
                 return
             if time.time() >= record["until"]:
@@ -375,14 +379,15 @@ def status(process: Process) -> dict[str, Any]:
 
 def run(process: Process, version: str, words: Sequence[str]) -> int:
     """Run a command in a release's folder, with the user, environment and sandbox of the process."""
-    lines = (
-        (UNITS / process.unit(SLOTS[0])).read_text().partition("[Service]")[2].partition("[Install]")[0].splitlines()
-    )
+    unit = (UNITS / process.unit(SLOTS[0])).read_text()
+    _, _, from_service = unit.partition("[Service]")
+    service, _, _ = from_service.partition("[Install]")
+    lines = service.splitlines()
     own: tuple[str, ...] = ("Type=", "ExecStart=", "Restart", "Environment=PORT", "TimeoutStop", "StartLimit", "#")
     own += ("OnFailure=", "Wants=")  # they name the unit itself by a specifier
-    fences = [f"--property={line}" for line in lines if "=" in line and not line.startswith(own)]
+    sandbox = [f"--property={line}" for line in lines if "=" in line and not line.startswith(own)]
     begin = str(app_releases.folder(version) / "with")
-    command = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *fences, begin, *words]
+    command = ["systemd-run", "--pipe", "--wait", "--collect", "--quiet", *sandbox, begin, *words]
     return subprocess.run(command).returncode
 
 
@@ -394,7 +399,7 @@ def main(name: str, verb: str, *words: str) -> int:
     if verb == "status":
         print(json.dumps(status(process)))
     elif verb == "serves":
-        step, _ = process.next_step((words[0], process.made_of()))
+        step, _ = process.next_step((words[0], process.setup_digest()))
         print("yes" if step == DONE else "no")
     elif verb == "run":
         return run(process, words[0], words[1:])

@@ -112,7 +112,7 @@ def process(slots: ModuleType, host: Host) -> Any:
     made = slots.Process("web")
     made.front.ask = host.ask
     made.systemctl = host.systemctl
-    made.shown = lambda slot: {"ActiveState": "active" if host.running[slot] else "inactive", "NRestarts": "0"}
+    made.unit_state = lambda slot: {"ActiveState": "active" if host.running[slot] else "inactive", "NRestarts": "0"}
     made.describe = lambda slot, since: "it says nothing"
     return made
 
@@ -250,7 +250,7 @@ def test_a_converge_leaves_a_busy_release_alone(slots):
     take_release(slots, host, OLD)
     host.slow["blue"] = lambda: (80, 5)
     busy = process(slots, host)
-    assert busy.next_step((OLD, busy.made_of())) == (slots.DONE, "blue")
+    assert busy.next_step((OLD, busy.setup_digest())) == (slots.DONE, "blue")
     assert slots.status(busy)["answers"]
 
 
