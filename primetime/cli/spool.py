@@ -35,10 +35,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     services = up_down.services(topology)
     if arguments.action == "adopt":
         with changing(topology, "spool adopt"), console.stage("adopt"):
-            outcome = orphaned_spools.adopt(services, topology, arguments.volume, console.progress)
+            adopted = orphaned_spools.adopt(services, topology, arguments.volume, console.progress)
+        outcome = adopted.sentence
         console.print(outcome)
         console.result({"topology": topology.name, "volume": arguments.volume, "outcome": outcome, "told": outcome})
-        return 0
+        return 0 if adopted.is_stored else 3
     if arguments.action == "delete" and arguments.dry:
         volume = orphaned_spools.find_free(services, topology.name, arguments.volume)
         warn_if_protected(topology, "spool delete")

@@ -5,8 +5,9 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import closing
-from functools import cache
+from functools import cache, partial
 from itertools import islice
+from typing import Any
 
 from primetime.archive import shows
 from primetime.archive.hadoop import Shell, through
@@ -18,6 +19,8 @@ from primetime.inventory.answering import answering
 from primetime.inventory.hbase_client import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.jobs.marker import beside_data
+from primetime.ledger import spool_survey, unread_segments
+from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.storage.kinesis.writer import Stream
 from primetime.storage.receipts import Receipt
 from primetime.storage.tables import erasures
@@ -28,6 +31,7 @@ from primetime.topology import unshipped
 from primetime.workflows.changing import changing
 
 BATCH = 10_000
+UNREAD = "unread"  # beside the states of the ledger
 # The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
 # because that configuration sends warnings to standard output, between the bytes of a file.
 FS_SHELL = (
@@ -116,9 +120,20 @@ def send_show(
 
 @beside_data()
 def incomplete_segments(inventory: Inventory, show: str) -> dict[str, str]:
-    """Segments with events of a show that are not fully stored, from the shippers' ledger: name → state."""
-    rows = everything(hbase_of(inventory)).items()
-    return {str(segment): row.state for segment, row in rows if row.state != DONE and show in row.read_by_show}
+    """Segments that have, or may have, events of a show and are not fully stored: name → state."""
+    with closing(hbase_of(inventory)) as hbase:
+        unread = unread_segments.find(hbase, partial(_survey_spools, inventory))
+        rows = everything(hbase)
+    states = {str(segment): UNREAD for segment in unread}
+    for segment, row in rows.items():
+        if row.state != DONE and show in row.read_by_show:
+            states[str(segment)] = row.state
+    return states
+
+
+def _survey_spools(inventory: Inventory, positions: dict[str, Any]) -> list[SurveyedSpool]:
+    """Leaves out the collectors without a shipper, which have a warning of their own."""
+    return [*spool_survey.awaiting_adoption(inventory), *spool_survey.survey_shippers(inventory, positions)]
 
 
 def hadoop_of(inventory: Inventory) -> Shell:

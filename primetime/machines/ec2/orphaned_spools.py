@@ -102,10 +102,18 @@ class RemoteAdopter:
         return result.stdout.decode()
 
 
+@dataclass(frozen=True)
+class Adopted:
+    """How an adoption has ended. A volume whose events are not all stored is kept."""
+
+    sentence: str
+    is_stored: bool
+
+
 def adopt(
     services: Aws, topology: Topology, name: str, progress: Callable[[str], None], within_s: float = WITHIN_S
-) -> str:
-    """Have a running member in the spool's zone take it over now; returns the result as a sentence.
+) -> Adopted:
+    """Have a running member in the spool's zone take it over now.
 
     A spool that was found to be damaged is tried again. UsageError if there is no such spool. PrimetimeError if no
     member of its group runs in its zone, because a volume cannot leave its zone.
@@ -141,14 +149,14 @@ def adopt(
     return _wait_until_adopted(services, topology, name, adoption, within_s)
 
 
-def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: Adoption, within_s: float) -> str:
+def _wait_until_adopted(services: Aws, topology: Topology, name: str, adoption: Adoption, within_s: float) -> Adopted:
     for _ in attempts(within_s, RETRY_S):
         adoption.step(going=False)
         remaining = [volume for volume in list_orphans(services, topology.name) if volume.id == name]
         if not remaining:
-            return f"{name}: all its events are stored, and the volume is deleted"
+            return Adopted(f"{name}: all its events are stored, and the volume is deleted", is_stored=True)
         if KEPT in remaining[0].tags and not remaining[0].instance:
-            return f"{name}: {remaining[0].tags[KEPT]}"
+            return Adopted(f"{name}: {remaining[0].tags[KEPT]}", is_stored=False)
     raise PrimetimeError(
         f"{name} still has events after {within_s:.0f} s",
         hint="check that the store runs, and journalctl -u 'primetime-shipper@*' on "

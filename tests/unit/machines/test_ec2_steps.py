@@ -135,7 +135,8 @@ def test_a_spool_that_stays_damaged_is_tried_again_and_reported(monkeypatch: pyt
     monkeypatch.setattr(live, "inventory", Answers(SimpleNamespace(located=located)))
     monkeypatch.setattr(live, "machines", Answers(members))
     monkeypatch.setattr(orphaned_spools.Adoption, "step", step := Answers(None))
-    assert orphaned_spools.adopt(services(), EVENING, "vol-1", len) == "vol-1: 1 segment is damaged"
+    adopted = orphaned_spools.adopt(services(), EVENING, "vol-1", len)
+    assert (adopted.sentence, adopted.is_stored) == ("vol-1: 1 segment is damaged", False)
     assert (volumes.ex_unmark_volume.calls, len(step.calls)) == ([("vol-1", [KEPT], {})], 1)
     with pytest.raises(UsageError, match=r"vol-2 is not a spool of a terminated instance .* Those are: vol-1"):
         orphaned_spools.adopt(services(), EVENING, "vol-2", len)
