@@ -97,7 +97,7 @@ def with_image(account: StrictAccount, topology: Topology) -> None:
     """Take an image of a node, as `up --bake` does of its own machine."""
     services = account.as_user(OPERATOR)
     node = preview.make_plan(services, topology).found["node", "master-1"]
-    golden_images._Baker(services, topology, topology.cloud.groups[1], "ami-0", quiet, lambda: None)._take(node)
+    golden_images._Baker(services, topology, topology.cloud.groups[1], "ami-0", quiet, lambda: None)._create_image(node)
 
 
 @pytest.mark.long
