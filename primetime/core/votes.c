@@ -202,6 +202,31 @@ static void sort_descending(u64 count, Item **receipts, Item **room) {
     }
 }
 
+enum { BUCKETS = 1024 }; /* about as many as a partition of a million votes has receipts */
+
+static u64 bucket_of(const Item *receipt) {
+    u64 key = receipt[R_KEY].number & KEY_MASK;
+    return (KEY_MASK - key) / ((KEY_MASK + 1) / BUCKETS);
+}
+
+/* Keys are random, so their highest bits give nearly the whole order, and few receipts must be compared. */
+static void order_receipts(u64 count, Item *items, Item **receipts, Item **room) {
+    u64 ends[BUCKETS];
+    for (u64 bucket = 0; bucket < BUCKETS; bucket++) ends[bucket] = 0;
+    for (u64 n = 0; n < count; n++) ends[bucket_of(items + n * R_FIELDS)]++;
+    for (u64 bucket = 0, start = 0; bucket < BUCKETS; bucket++) {
+        u64 size = ends[bucket];
+        ends[bucket] = start;
+        start += size;
+    }
+    for (u64 n = 0; n < count; n++) {
+        Item *receipt = items + n * R_FIELDS;
+        receipts[ends[bucket_of(receipt)]++] = receipt;
+    }
+    for (u64 bucket = 0, start = 0; bucket < BUCKETS; start = ends[bucket++])
+        sort_descending(ends[bucket] - start, receipts + start, room);
+}
+
 static u8 *put_number(u8 *to, u64 number) {
     u8 digits[21], *at = digits + 20;
     *at = ',';
@@ -229,11 +254,11 @@ static u8 *put_field(u8 *to, const u8 *text, u64 size) {
 u64 count_receipts(u64 count, const u8 *p, const Poll *poll, u64 *tally, Item *room, u8 *out) {
     Item **receipts = (Item **)(room + count * R_FIELDS);
     for (u64 n = 0; n < count; n++) {
-        receipts[n] = room + n * R_FIELDS, p++;
+        p++; /* the array's marker */
         for (int field = 0; field < R_FIELDS; field++)
-            if (!(p = unpack(p, receipts[n] + field))) return -1;
+            if (!(p = unpack(p, room + n * R_FIELDS + field))) return -1;
     }
-    sort_descending(count, receipts, receipts + count);
+    order_receipts(count, room, receipts, receipts + count);
     u8 *to = out;
     for (u64 n = 0, recency = 0, has_voted = 0, *unverified = 0; n < count; n++) {
         const Item *receipt = receipts[n];
