@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -68,13 +69,7 @@ def _change(base: Base, folder: Path, given: str, network: str, progress: Progre
             f"{file} is not in commit {base.commit[:12]}, so there is no cluster to upgrade",
             hint="choose another revision, or another topology with -t",
         )
-    try:
-        new = local_copy.read(file, search_path())
-        local_copy.copy_of(new, new, network)  # before `load`, which would ask the sources of hosts_from
-    except _NOT_A_TOPOLOGY:
-        load(given)  # explains the mistake
-        raise
-    load(given)
+    new = _read_present_topology(given, file, network)
     try:
         old = local_copy.read(old_file, [own] if project() == REPO else [REPO, own])
         before = local_copy.copy_of(old, new, network)
@@ -87,11 +82,25 @@ def _change(base: Base, folder: Path, given: str, network: str, progress: Progre
     notes = list(dict.fromkeys([*before.differences, *after.differences]))
     if old_file == file:
         notes.append("the topology is not in the repository, so both versions have the same one")
-    if "app" in before.data and not (source := Path(before.data["app"]["source"])).exists():
-        relative = os.path.relpath(source, old_file.parent)
-        before.data["app"]["source"] = str((file.parent / relative).resolve())
+    app = before.data.get("app")
+    if app is not None and not Path(app["source"]).exists():
+        relative = os.path.relpath(app["source"], old_file.parent)
+        app["source"] = str((file.parent / relative).resolve())
         notes.append("the app is not in the repository, so both versions have the same one")
-    return Change(before, after, _earlier_primetime(base, own, folder / "venv", notes, progress), tuple(notes))
+    earlier = _earlier_primetime(base, own, folder / "venv", notes, progress)
+    return Change(before, after, earlier, tuple(notes))
+
+
+def _read_present_topology(given: str, file: Path, network: str) -> dict[str, Any]:
+    """The data of the working tree's topology. Raises PrimetimeError if it is invalid, or has no local copy."""
+    try:
+        data = local_copy.read(file, search_path())
+        local_copy.copy_of(data, data, network)  # before `load`, which would ask the sources of hosts_from
+    except _NOT_A_TOPOLOGY:
+        load(given)  # explains the mistake
+        raise
+    load(given)
+    return data
 
 
 def _earlier_primetime(base: Base, own: Path, venv: Path, notes: list[str], progress: Progress) -> Program:
