@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import yaml
 
@@ -23,7 +22,7 @@ from primetime.project.git_history import Base
 from primetime.project.role_matrix.steps import LAST_LINES, THIS, Program
 from primetime.project.scaffolds.pipelines import REQUIREMENTS
 from primetime.project.upgrade_trial import local_copy
-from primetime.project.upgrade_trial.local_copy import Copy
+from primetime.project.upgrade_trial.local_copy import Copy, Original
 from primetime.topology import load, parse, path_of
 
 _NOT_A_TOPOLOGY = (KeyError, TypeError, AttributeError, ValueError)
@@ -91,16 +90,16 @@ def _change(base: Base, folder: Path, given: str, network: str, progress: Progre
     return Change(before, after, earlier, tuple(notes))
 
 
-def _read_present_topology(given: str, file: Path, network: str) -> dict[str, Any]:
-    """The data of the working tree's topology. Raises PrimetimeError if it is invalid, or has no local copy."""
+def _read_present_topology(given: str, file: Path, network: str) -> Original:
+    """The working tree's topology. Raises PrimetimeError if it is invalid, or has no local copy."""
     try:
-        data = local_copy.read(file, search_path())
-        local_copy.copy_of(data, data, network)  # before `load`, which would ask the sources of hosts_from
+        present = local_copy.read(file, search_path())
+        local_copy.copy_of(present, present, network)  # before `load`, which would ask the sources of hosts_from
     except _NOT_A_TOPOLOGY:
         load(given)  # explains the mistake
         raise
     load(given)
-    return data
+    return present
 
 
 def _earlier_primetime(base: Base, own: Path, venv: Path, notes: list[str], progress: Progress) -> Program:
