@@ -241,12 +241,13 @@ def _arguments() -> argparse.Namespace:
 
 
 def _error_result(error: Exception) -> dict[str, Any]:
-    cause = error
-    message = str(error)
     if isinstance(error, UnexpectedExternalError):
-        # pyinfra wraps exceptions of deploy files; the cause is more useful than the wrapper
+        # pyinfra wraps exceptions of deploy files. The wrapper has no message, and `str` fails for it.
         cause = error.exception
         message = f"{error.filename}: {type(cause).__name__}: {cause}"
+    else:
+        cause = error
+        message = str(error)
     if isinstance(cause, PrimetimeError):
         return {"error": cause.message, "hint": cause.hint, "exit_code": cause.exit_code}
     return {"error": f"pyinfra: {message}", "exit_code": 1}
