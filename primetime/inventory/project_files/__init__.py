@@ -24,6 +24,7 @@ from primetime.core.paths import PROJECT_FILE, project
 from primetime.inventory.project_files import other_topologies
 from primetime.inventory.project_files.listing import Listing, is_inside, is_private
 from primetime.inventory.project_files.named_paths import NamedPath, PythonFile, in_template
+from primetime.rolespec import role_folders
 from primetime.topology import Topology
 
 ALWAYS = (PROJECT_FILE, "audiences", "deploy.py", "group_data", "roles", "templates")
@@ -45,6 +46,8 @@ class ProjectFiles:
         self._python = distributions.python(topology.image)
         roles = [*more_roles, *(role for group in topology.instance_groups for role in group.roles)]
         self._words = {role.partition("/")[0] for role in roles}
+        if "monitoring" in self._words:
+            self._words.update(role_folders.only_alerts())
         self._others = other_topologies.OtherTopologies(topology.name, self._words, topology.file_settings.groups)
         self._modules: set[tuple[str, str]] = set()  # (folder, module) that may be imported
         self._withheld: set[str] = set()  # files of other topologies, until this one's code turns out to use them

@@ -58,6 +58,14 @@ def test_settings_keys_and_files_are_named_until_they_are_converged(project, sta
     assert "hunter2" not in str(converge_record.read(edited))
 
 
+@pytest.mark.parametrize(("role", "is_named"), [("monitoring", True), ("redis", False)])
+def test_a_folder_with_only_alerts_is_named_if_the_cluster_has_monitoring(project, state, role, is_named):
+    project.write("roles/trial/alerts.py", "ALERTS = ()")
+    converge(topology := declare(project, {"watch": role}, {}))
+    project.write("roles/trial/alerts.py", "ALERTS = []")
+    assert ("  file roles/trial/alerts.py: changed" in plan(topology).lines) == is_named
+
+
 def test_a_second_converge_does_not_write_the_record(project, state, monkeypatch):
     converge(topology := declare(project, GROUPS, {}))
     written = []
