@@ -20,6 +20,7 @@ from primetime.core.paths import PROJECT_FILE, REPO, project, search_path
 from primetime.project.git_history import Base, merge_base
 from primetime.project.role_matrix import role_inputs
 from primetime.project.role_matrix.hosts import all_roles, host_of, own_roles
+from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import role as role_of
 
 # Folders that no host uses.
@@ -171,6 +172,8 @@ def _named_by(role: str) -> set[str]:
     for file in _files(role, project()) if project() != REPO else ():
         with suppress(SyntaxError, ValueError, OSError):  # then its inputs are unknown
             names.update(role_inputs.imported_roles(file.read_bytes()) if file.suffix == ".py" else ())
+    if role == "monitoring":
+        names.update(role_folders.only_alerts())
     return names - {""}
 
 

@@ -6,6 +6,7 @@ from primetime.core.files import source_files
 from primetime.core.paths import REPO, project
 from primetime.project.role_matrix.changed_roles import depending_on
 from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, all_roles, own_roles
+from primetime.rolespec import role_folders
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.group_data import values_in
@@ -24,7 +25,10 @@ def owned_roles() -> set[str]:
 def _with_own_files() -> set[str]:
     """The roles for which the project has templates, checks or alerts."""
     files = [*source_files(project(), "templates/*/**/*"), *source_files(project(), "roles/*/**/*.py")]
-    return {file.relative_to(project()).parts[1] for file in files}
+    roles = {file.relative_to(project()).parts[1] for file in files}
+    if role_folders.only_alerts():
+        roles.add("monitoring")
+    return roles
 
 
 def _with_own_settings() -> set[str]:

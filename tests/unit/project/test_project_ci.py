@@ -117,6 +117,7 @@ def test_own_roles_are_listed_after_the_built_in_ones(run: Run) -> None:
         ("group_data/all.py", "redis_maxmemory_mb = 64", ["redis"]),
         ("templates/redis/redis.conf.j2", "", ["redis"]),
         ("roles/redis/tests/test_more.py", "", ["redis"]),
+        ("roles/idle/alerts.py", "ALERTS = ()", ["monitoring"]),
     ],
 )
 def test_a_team_owns_its_roles_and_the_built_in_ones_that_it_changes(project, run, file, text, expected):
