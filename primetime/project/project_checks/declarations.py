@@ -20,7 +20,7 @@ from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
-from primetime.project.project_checks import role_checks
+from primetime.project.project_checks import own_alerts, role_checks
 from primetime.project.role_matrix import hosts
 from primetime.rolespec import alerts, group_files, project_packages, project_variables, role_folders, unread_settings
 from primetime.rolespec.built_in import BUILT_IN
@@ -42,6 +42,7 @@ class Findings:
     roles: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     hosts: set[str] = field(default_factory=set)  # of all valid topologies
+    channels: set[str] = field(default_factory=set)  # their `monitoring_own_channels`
 
     @contextmanager
     def collecting(self, file: Path) -> Iterator[None]:
@@ -86,6 +87,8 @@ def read(named: str | None = None) -> Findings:
     _deploy(findings)
     _topologies(findings, named)
     _group_data(findings)
+    if not findings.problems:  # otherwise alerts or channels may be unknown
+        findings.warnings += own_alerts.warnings(findings.channels)
     return findings
 
 
@@ -211,6 +214,8 @@ def _topologies(findings: Findings, named: str | None) -> None:
             findings.warnings += [text for text in warnings if text and text not in findings.warnings]
             findings.warnings += map(str, idle_settings.in_topology(topology))
             findings.hosts.update(node.name for node in topology.nodes)
+            for node in topology.in_group("monitoring"):
+                findings.channels.update(topology.settings_on(node).get("monitoring_own_channels", ()))
             unsent = {
                 name for node in topology.nodes for name in logs.files_of(node.groups, topology.settings_on(node))
             }

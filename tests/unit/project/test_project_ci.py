@@ -437,6 +437,24 @@ def test_init_warns_of_what_github_s_runners_lack_and_check_of_an_earlier_workfl
     assert (command("check"), "only with GitHub Enterprise" in "".join(capsys.readouterr())) == (0, True)
 
 
+@pytest.mark.parametrize(
+    ("name", "severity", "channel", "warning"),
+    [
+        ("Dropped", "page", "video", ""),
+        ("Dropped", "critical", "", "Dropped has the severity critical"),
+        ("TargetDown", "page", "", "TargetDown has the name of a built-in alert"),
+        ("Dropped", "page", "vidoe", "Dropped goes by its severity, because no topology has the channel vidoe"),
+    ],
+)
+def test_check_warns_of_an_alert_that_would_go_astray(project, capsys, name, severity, channel, warning):
+    alert = f"Alert({name!r}, 'up == 0', 0, 'a reason', 60, {severity!r}, 'Frames are lost.', channel={channel!r})"
+    project.write("roles/idle/alerts.py", f"from primetime.rolespec.alerts import Alert\nALERTS = ({alert},)")
+    project.write("group_data/monitoring.py", "monitoring_own_channels = {'video': 'slack'}")
+    assert command("check") == 0
+    output = "".join(capsys.readouterr())
+    assert (f"warning: roles/idle/alerts.py: {warning}" in output) == bool(warning)
+
+
 def test_check_warns_of_a_drill_that_fits_no_topology(project, capsys):
     project.edit("drills/burst.feature", "Then every", "When reddis-1 dies\nThen every")
     assert command("check") == 0
