@@ -64,7 +64,7 @@ export async function findRange(word, now) {
   const begun = current.filter((each) => each.begins <= now);
   const onAir = word === "show" ? begun[0] : begun.find((each) => each.name === word);
   if (onAir) return during(onAir, now);
-  if (word === "show") return latest(UNITS_S.h, now, "No show has begun: the last hour, ");
+  if (word === "show") return latest(UNITS_S.h, now, "No scheduled show has begun: the last hour, ");
   const past = await endedBroadcasts(current);
   const named = past.find((each) => each.name === word);
   const found = word === "last-week" ? weekBefore(current[0] ?? { begins: now }, past) : named;

@@ -97,6 +97,26 @@ def test_open_leads_to_the_shows_and_their_polls(screen: Any, server: WrittenPro
     assert [poll.split()[0] for poll in texts(screen, ".poll")] == ["question-7", "final"]
 
 
+def test_the_extrapolated_number_of_events_is_no_exact_count(screen: Any, server: WrittenPrometheus) -> None:
+    show(screen, server, "index.html")
+    assert texts(screen, ".steps .quiet")[0].startswith("about ")
+
+
+def test_a_full_limit_stays_on_one_line(screen: Any, server: WrittenPrometheus) -> None:
+    show(screen, server, "index.html")
+    measure = """
+        const share = document.querySelector(".limits .n");
+        share.parentElement.className = "bad";
+        share.style.fontFamily = "DejaVu Sans";  // a wide fallback
+        return ["9 %", "100 %"].map((text) => {
+            share.textContent = text;
+            return share.offsetHeight;
+        });
+    """
+    short, full = screen.execute_script(measure)
+    assert full == short
+
+
 @pytest.mark.parametrize("span", ["show", "1h", "2h", "1d"])
 def test_a_burst_of_one_scrape_has_its_height_in_each_range(screen: Any, server: WrittenPrometheus, span: str) -> None:
     show(screen, server, f"burst.html?range={span}")
