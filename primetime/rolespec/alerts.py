@@ -26,6 +26,7 @@ CHANNEL_LABEL = "own_channel"  # a broadcaster's metrics may have the label `cha
 OVERRIDABLE = ("threshold", "lasts_s", "window_s")
 SELECT = "export PRIMETIME_TOPOLOGY={{ $externalLabels.topology }}"  # makes a runbook's commands use this cluster
 RUNBOOKS = "{{ $externalURL }}/user/runbooks.html"  # roles/monitoring/runbook_page.py
+_DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)  # PyYAML's own would add a twentieth to each converge
 
 # Follows a selection of collectors. Only members with a guard have this metric.
 UNLESS_UNBALANCED = " unless on (node) time() - primetime_balancer_healthy_timestamp_seconds > 300"
@@ -126,7 +127,8 @@ def rules(alerts: Iterable[Alert]) -> str:
         }
         for alert in alerts
     ]
-    return str(yaml.safe_dump({"groups": [{"name": "primetime", "rules": written}]}, sort_keys=False, width=1000))
+    groups = [{"name": "primetime", "rules": written}]
+    return str(yaml.dump({"groups": groups}, Dumper=_DUMPER, sort_keys=False, width=1000))
 
 
 def _labels(alert: Alert) -> dict[str, str]:

@@ -48,7 +48,10 @@ class Listing:
             self.links[stored] = str(path.readlink())
             self.without_target |= {stored} if path.is_dir() else set()
             return []
-        if not path.is_dir() or path.resolve() in above:
+        if not path.is_dir():
+            return []
+        resolved = path.resolve()
+        if resolved in above:
             return []
         self.folders.add(stored)
         reached = []
@@ -60,7 +63,7 @@ class Listing:
                 self.private.add(f"{name}/{child}")
             else:
                 inner = self._without_links(f"{stored}/{child}")
-                reached += self._add(f"{name}/{child}", inner, with_private, skips, (*above, path.resolve()))
+                reached += self._add(f"{name}/{child}", inner, with_private, skips, (*above, resolved))
         return reached
 
     def _is_followed(self, link: Path, above: tuple[Path, ...]) -> bool:
