@@ -107,7 +107,7 @@ def test_an_adoption_is_waited_for_until_its_deadline(is_shipped: bool, monkeypa
     monkeypatch.setattr(orphaned_spools, "list_orphans", Answers(attached, [] if is_shipped else attached))
     adoption: Any = SimpleNamespace(step=Answers([]))
     try:
-        outcome = orphaned_spools._wait_until_adopted(services(), EVENING, "vol-1", adoption, 600)
+        outcome = orphaned_spools._wait_until_adopted(services(), EVENING, "vol-1", adoption, 600).sentence
     except PrimetimeError as error:
         outcome = str(error)
     assert ("all its events are stored" if is_shipped else "still has events after 600 s") in outcome
