@@ -43,8 +43,8 @@ def connect(current: Callable[[], Inventory], show: str) -> Cluster:
     def entrances() -> list[Entrance]:
         nonlocal inventory, known
         if (now := current()) is not inventory:
-            inventory = now
             known = entrances_of(now, show)
+            inventory = now  # only after a success, so that the next call repeats a failed look-up
         return [replace(each, token=phones.token(topology, show)) for each in known]
 
     watching = inventory.endpoint("monitoring", "prometheus") if topology.in_group("monitoring") else None
