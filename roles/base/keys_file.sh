@@ -5,7 +5,10 @@ set -e
 user=$1 timer=$3 action=$4
 file=$(getent passwd "$user" | cut -d: -f6)/$2
 shift 4
-test ! -L "$file" || file=$(readlink -f "$file")
+# A write must replace a link's target. A read needs no such path, and readlink fails for one in a missing folder.
+if test "$action" != read && test -L "$file"; then
+    file=$(readlink -f "$file")
+fi
 new=$file.primetime-new
 old=$file.primetime-old
 

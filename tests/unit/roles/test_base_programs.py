@@ -76,3 +76,12 @@ def test_only_a_folder_that_has_moved_to_the_disk_can_lose_its_mount(environment
     assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == "srv/lost\n"
     (tmp_path / "disk/mounted").rmdir()
     assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == "disk\nsrv/lost\n"
+
+
+def test_a_link_to_keys_in_a_missing_folder_is_read_as_no_keys(keys_file, tmp_path):
+    (tmp_path / ".ssh").mkdir()
+    (tmp_path / ".ssh/authorized_keys").symlink_to(tmp_path / "unmounted/keys")
+    assert keys_file("read") == ".\n"
+    with pytest.raises(subprocess.CalledProcessError):
+        keys_file("write", "new")
+    assert (tmp_path / ".ssh/authorized_keys").is_symlink()
