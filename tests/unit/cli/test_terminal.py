@@ -57,6 +57,7 @@ def test_a_sentence_is_wrapped_at_spaces_but_no_command_or_diff(is_terminal, mon
         ("status", "status -t {}"),
         ("plan", "plan -t {}"),
         ("converge --role redis", "converge -t {} --role redis"),
+        ("converge --yes", "converge -t {}"),
         ("verify", "verify -t {}"),
         ("exec -- ls -t", "exec -t {} -- ls -t"),
         ("ssh cache-1 ls -l", "ssh -t {} cache-1 ls -l"),
