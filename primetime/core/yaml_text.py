@@ -56,7 +56,7 @@ def _estimate_depth(text: str) -> int:
     for bracket in _BRACKET.finditer(text):
         level += 1 if bracket[0] in "[{" else -1
         most = max(most, level)
-    return most + max((len(bracket[1].split()) for bracket in _DASHES.finditer(text)), default=0)
+    return most + max((len(dashes[1].split()) for dashes in _DASHES.finditer(text)), default=0)
 
 
 def _limit_depth(text: str) -> None:

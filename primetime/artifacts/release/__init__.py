@@ -115,11 +115,12 @@ def read(tar: Path) -> Release:
         raise UsageError(
             f"{tar} is a tar {difference}, but this version reads format {FORMAT}", hint="build the release again"
         )
-    difference, digest = _sha256(tar), tar.with_name(f"{tar.name}.sha256")
-    if digest.is_file() and digest.read_text().split()[:1] != [difference]:
+    sha256 = _sha256(tar)
+    digest = tar.with_name(f"{tar.name}.sha256")
+    if digest.is_file() and digest.read_text().split()[:1] != [sha256]:
         raise PrimetimeError(f"the checksum of {tar} is not the one in {digest.name}", hint="copy the file again")
     return Release(
-        tar, difference, about["app"], about["version"], about["runtime"], about["debian"], tuple(about["processes"])
+        tar, sha256, about["app"], about["version"], about["runtime"], about["debian"], tuple(about["processes"])
     )
 
 
