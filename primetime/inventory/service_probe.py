@@ -78,12 +78,12 @@ def explain(unit: str, state: str, run: Callable[..., str]) -> str:
     shown = _show(unit, "LoadState,Job", run)
     if shown.get("LoadState") == "not-found":
         return NOT_INSTALLED
+    is_start_queued = state in ("inactive", "failed") and bool(shown.get("Job"))
     disk = find_missing_disk(unit, run)
     if not disk:
-        return state
+        return "waiting to start" if is_start_queued else state
     retry = _show(f"primetime-retry@{unit.removesuffix('.service')}.service", "ActiveState", run)
     is_retried = retry.get("ActiveState") in ("active", "activating")
-    is_start_queued = state in ("inactive", "failed") and bool(shown.get("Job"))
     if is_retried or is_start_queued:
         return f"waiting for the disk {disk}"
     return f"{state} without the disk {disk}"

@@ -25,6 +25,7 @@ WAITING = "waiting for the disk /dev/sdb at /srv"
         ("active", "not installed", "primetime-redis is not installed: run converge", [CONVERGE]),
         ("active", NO_DISK, f"primetime-redis is {NO_DISK}", [RESTART]),
         ("active", WAITING, f"primetime-redis is {WAITING}", []),
+        ("active", "waiting to start", "primetime-redis is waiting to start", []),
     ],
 )
 def test_the_next_step_fits_the_state_of_a_unit(firewall: str, redis: str, text: str, steps: list[str]) -> None:

@@ -236,3 +236,11 @@ def test_a_service_is_called_waiting_only_while_something_waits(state, own, retr
         "primetime-retry@it.service": f"ActiveState={retry}",
     }
     assert service_probe.explain("it", state, lambda *words: shown[words[-1]]) == explained
+
+
+@pytest.mark.parametrize(
+    ("state", "job", "explained"),
+    [("inactive", "7", "waiting to start"), ("inactive", "", "inactive"), ("activating", "7", "activating")],
+)
+def test_a_service_whose_start_is_queued_is_not_called_inactive(state, job, explained) -> None:
+    assert service_probe.explain("it", state, lambda *_: f"ActiveState={state}\nJob={job}") == explained
