@@ -1,4 +1,4 @@
-"""Adds to a plan the settings and files that differ from the last converge. It reads a record, and asks no host."""
+"""Adds to a plan the open steps, and the settings and files that differ from the last converge, from the records."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field, replace
 
 from primetime.core.error_text import describe
-from primetime.inventory import converge_record
+from primetime.inventory import converge_record, open_steps
 from primetime.inventory.cluster_state import state_of
 from primetime.inventory.converge_record import FILE, KEY, PROGRAM, SETTING, UNFINISHED, ByHost
 from primetime.machines.provider import Plan, Provider
@@ -45,6 +45,7 @@ def with_unapplied_changes(plan: Plan, provider: Provider) -> Plan:
         recorded = converge_record.read(topology)
         if not (recorded or state_of(topology).exists()):
             return plan
+        steps = open_steps.describe(topology)
     except Exception as error:  # also libcloud's
         comparison = Comparison(not_compared=[node.name for node in topology.nodes])
         return _with_lines(plan, comparison, [f"settings and files were not compared: {describe(error)}"])
@@ -52,6 +53,7 @@ def with_unapplied_changes(plan: Plan, provider: Provider) -> Plan:
     lines = list(_describe(comparison, provider.applied_by))
     if lines and provider.applied_by == "converge":
         lines.append(f"to see what a converge would change, run {topology.command('converge', '--dry-run')}")
+    lines += [f"warning: {step}" for step in steps]
     return _with_lines(plan, comparison, lines)
 
 

@@ -5,7 +5,7 @@ import pytest
 from primetime.cli import markdown
 from primetime.converge.engine.recording import Recording
 from primetime.converge.engine.report import ConvergeReport, Failure
-from primetime.inventory import converge_record, local_state
+from primetime.inventory import converge_record, datanode_removal, local_state
 from primetime.machines.provider import Plan
 from primetime.machines.providers import provider_for
 from primetime.workflows.unapplied_changes import with_unapplied_changes
@@ -87,6 +87,17 @@ def test_an_interrupted_converge_is_named_also_after_the_edit_is_undone(project,
     assert "the last converge did not finish on cache-1, edge-1" in plan(original).lines
     converge(original)
     assert plan(original).lines == ["no changes"]
+
+
+def test_an_open_step_is_named_also_after_its_edit_is_undone(project, state):
+    store = {"store": "zookeeper hdfs/namenode hdfs/datanode", "extra": "hdfs/datanode"}
+    converge(topology := declare(project, store, {}))
+    datanode_removal.begin(topology, "extra-1")
+    verdict, warning = plan(topology).lines
+    assert verdict == "no hosts to change"
+    assert warning.startswith("warning: a step is open: hdfs/datanode leaves extra-1")
+    datanode_removal.end(topology)
+    assert plan(topology).lines == ["no changes"]
 
 
 @pytest.mark.parametrize("record", ["", "{", '{"format": 1, "inputs": "AAAA"}', '{"format": 2}'])
