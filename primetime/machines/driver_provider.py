@@ -30,6 +30,8 @@ class DriverProvider(Provider):
         states = hosts.existing_states(topology)
         running_command = driver_for(topology).ex_at_work()
         lines = [f"{running_command} is running on {topology.name}, so this may change"] if running_command else []
+        if undeclared := hosts.list_undeclared(topology, states):
+            lines.append(f"warning: {self._describe_undeclared(undeclared)}")
         stopped = [node.name for node in topology.nodes if states.get(node.name) != "running"]
         if stopped:
             others = live(topology) if len(stopped) < len(topology.nodes) else None
@@ -67,6 +69,9 @@ class DriverProvider(Provider):
 
     def _describe_state(self, state: str | None) -> str:
         return state or "not created"
+
+    def _describe_undeclared(self, names: list[str]) -> str:
+        return f"not declared, and so not examined: {', '.join(names)}: see {self.topology.command('plan')}"
 
 
 class ThisMachineProvider(DriverProvider):

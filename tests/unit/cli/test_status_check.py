@@ -120,6 +120,16 @@ def test_an_open_step_is_named_and_fails_the_check(cluster, monkeypatch):
     assert json.loads(cluster.run("--json")[1])["open_steps"] == ["a step is open"]
 
 
+def test_a_host_that_is_no_longer_declared_is_named_and_fails_the_check(cluster, monkeypatch):
+    states = dict.fromkeys(("edge-1", "edge-2", "edge-3", "cache-1", "watch-1"), "running")
+    monkeypatch.setattr(driver_provider.hosts, "existing_states", lambda _: states)
+    monkeypatch.setattr(status, "with_hosts_behind", lambda result, _: result)
+    code, warning = cluster.run()
+    assert code == 0 and warning.startswith("warning: not declared, and so not examined: edge-3: ")
+    code, verdict = cluster.run("--check")
+    assert code == 3 and "edge-3" in verdict
+
+
 def test_maintenance_excuses_only_its_own_host(cluster):
     cluster.windows = {"edge-1": maintenance.Window(time.time() + 3600)}
     cluster.faults = {"edge-1": (STOPPED_COLLECTOR,)}
