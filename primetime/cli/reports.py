@@ -44,6 +44,8 @@ def print_plan(console: Console, topology: Topology, plan: Plan) -> int:
 
 def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> None:
     """Print the changes of a converge."""
+    if not dry and any(planned.outcome != "same" for planned in report.plan):
+        console.print("the saved plan, from before this converge:")
     for planned in report.plan:
         (console.detail if planned.outcome == "same" else console.print_wrapped)(str(planned))
     for node, operation in () if dry else report.changes:
