@@ -59,6 +59,9 @@ class Discrepancy:
         return cls(what, name, why, first, last)
 
     def __str__(self) -> str:
+        names_its_host = self.what == UNREAD_SPOOL and self.why.startswith((f"{self.name}: ", f"{self.name} "))
+        if names_its_host:
+            return f"{self.what}: {self.why}"
         return f"{self.what}: {self.name}: {self.why}"
 
 

@@ -165,6 +165,6 @@ def _run_on_node(inventory: Inventory, node: str, command: str, stdin: str, with
         cause = error_lines[-1] if error_lines else f"exit {result.returncode}"
         raise PrimetimeError(
             f"{node}: cannot read its spool ({cause})",
-            hint=f"see {program.command('ssh', node)}; if its shipper is outdated, converge it",
+            hint=f"see {program.command('ssh', node)}; if its shipper is missing or outdated, converge it",
         )
     return result.stdout

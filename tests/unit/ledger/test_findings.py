@@ -98,4 +98,6 @@ def test_a_spool_that_cannot_be_read_is_a_problem_and_not_empty(
     monkeypatch.setattr(ssh, "command", lambda *_, **__: ["sh", "-c", script])
     monkeypatch.setattr(spool_survey, "TIMEOUT_S", timeout_s)
     spools = spool_survey.survey(Inventory(topology, located, "127.0.0.0/24", ()), {})
-    assert [trouble in str(problem) for problem in reconcile_segments({}, spools).problems] == [True]
+    [problem] = reconcile_segments({}, spools).problems
+    assert trouble in str(problem)
+    assert str(problem).count(f"{problem.name}: ") == 1
