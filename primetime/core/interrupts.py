@@ -25,6 +25,11 @@ def install(acknowledge: Callable[[], None] = lambda: None) -> None:
         signal.signal(signal.SIGHUP, _hang_up)
 
 
+def has_occurred() -> bool:
+    """Whether the command has received one of the signals, which also end its child processes."""
+    return bool(_received)
+
+
 def is_hangup() -> bool:
     """Whether the command ends because its terminal has closed, and not because it was told to stop."""
     return _received[:1] == [signal.SIGHUP]

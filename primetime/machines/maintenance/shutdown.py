@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Collection
 from functools import partial
 
-from primetime.core import notices
+from primetime.core import interrupts, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.progress import Progress
@@ -58,6 +58,7 @@ def _stop(inventory: Inventory, groups: list[str], node: NodeSpec) -> bool:
         if services:  # 5: a unit is not installed, and the others have stopped
             inventory.host(node.name).run(f"systemctl stop {shlex.join(services)} || test $? = 5", STOP_S)
     except PrimetimeError as error:
-        notices.send(f"warning: the services of {node.name} were not stopped in order: {error.message}")
+        if not interrupts.has_occurred():  # Ctrl-C ends only ssh, and systemd still stops the services
+            notices.send(f"warning: the services of {node.name} were not stopped in order: {error.message}")
         return False
     return True
