@@ -19,6 +19,7 @@ from primetime.workflows.archive import archive_show, hadoop_of, incomplete_segm
 from primetime.workflows.archive_logs import ArchivedLogs, archive_logs
 
 LOGS = "logs"  # in place of a show
+FOLDER_HINT = "check --from, which means a folder of this machine and not of the log store's host"
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -121,7 +122,8 @@ def _read(arguments: argparse.Namespace, console: Console) -> int:
     source = open_destination(arguments.source, arguments.region, lambda: hadoop_of(live(load(arguments.topology))))
     if arguments.show == LOGS:
         if not (lines := console.pass_all(logs.read(source))):
-            console.print_error(f"primetime: warning: {arguments.source} has no archived logs: check --from")
+            hint = "check --from" if "://" in arguments.source else FOLDER_HINT
+            console.print_error(f"primetime: warning: {arguments.source} has no archived logs: {hint}")
         console.result({"lines": lines})
         return 0
     if arguments.show not in (archived := shows.shows(source)):

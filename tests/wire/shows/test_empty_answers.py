@@ -34,7 +34,7 @@ def cluster(tmp_path_factory):
         ("archive quiz --to kinesis:votes", 3, UNKNOWN),  # without events, it does not connect
         ("warehouse check quiz", 2, UNKNOWN),  # 2, because processes have no warehouse
         ("logs --since 2999-01-01T20:00", 0, "is in the future"),
-        ("archive read logs --from FOLDER", 0, "has no archived logs"),
+        ("archive read logs --from FOLDER", 0, "has no archived logs: check --from, which means a folder of this"),
         ("show delete quiz", 0, UNKNOWN),
         ("show report quiz", 2, f"choose from {SHOW}, other"),
         ("show report quiz --until 2020-01-01T20:00", 0, UNKNOWN),
