@@ -20,7 +20,7 @@ from primetime.cli import environment
 from primetime.cli.parser import Main, in_order
 from primetime.core import confirmation, disk_space, error_text, interrupts, notices, program
 from primetime.core.console import Console
-from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.errors import Interrupted, PrimetimeError, UsageError
 from primetime.core.paths import process_folder
 from primetime.core.project_file import VARIABLE as TOPOLOGY_VARIABLE
 from primetime.core.project_file import default_topology
@@ -139,6 +139,8 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
         elif loaded and _lacks_service(error, words[0]):
             hint = _hint_for_unconverged(loaded[0]) or hint
         return console.fail(message, hint, error.exit_code, error.code if isinstance(error, Refusal) else "")
+    except Interrupted as interrupt:
+        return console.fail("interrupted", str(interrupt), 130)
     except KeyboardInterrupt as interrupt:
         again = ["run the same command again to continue"] if console.log else []
         return console.fail("interrupted", ", or ".join([*again, *getattr(interrupt, "__notes__", ())]), 130)

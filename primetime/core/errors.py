@@ -56,6 +56,10 @@ class NotAsDeclared(PrimetimeError):
     exit_code = 3
 
 
+class Interrupted(KeyboardInterrupt):
+    """Ctrl-C in a change that the same command would not continue. Its text is the next step."""
+
+
 def prefixed(prefix: str, cause: Problem | Exception | str) -> Problem:
     """The problem of `cause`, with its hint, and with `prefix` before its message."""
     source = cause.args[0] if isinstance(cause, Exception) and cause.args else None

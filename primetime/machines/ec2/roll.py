@@ -110,7 +110,8 @@ def _require_chosen(rolls: Sequence[Roll], resume: bool, back: bool) -> None:
     stopped = {each.name: each.record.stopped for each in rolls if each.record and each.record.stopped}
     if stopped and not (resume or back):
         places = ", ".join(f"group {group} at {member}" for group, member in stopped.items())
-        resume_command, back_command = program.command("roll", "--resume"), program.command("roll", "--back")
+        resume_command = program.command("roll", "--yes", "--resume")
+        back_command = program.command("roll", "--yes", "--back")
         raise NotAsDeclared(
             f"the last roll stopped ({places})",
             hint=f"find and repair the cause, then {resume_command}; or restore the previous state with {back_command}",

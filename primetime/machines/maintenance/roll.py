@@ -15,7 +15,7 @@ from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from primetime.converge import converge
-from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.errors import Interrupted, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.inventory import cluster_record, lowered_limits
 from primetime.inventory.live import live
@@ -54,8 +54,13 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     def rank(node: NodeSpec) -> tuple[bool, int]:
         return node.name != record.stopped, len(handover.find_leaders(inventory, node))
 
-    while remaining := _remaining_hosts(inventory.topology, record):
-        _roll_one(inventory, min(remaining, key=rank), record, progress)
+    try:
+        while remaining := _remaining_hosts(inventory.topology, record):
+            _roll_one(inventory, min(remaining, key=rank), record, progress)
+    except KeyboardInterrupt as interrupt:
+        if record.stopped:
+            raise Interrupted(_next_steps(topology)) from interrupt
+        raise
     record.stopped = ""
     _write(topology, record)
     return record.done[done_before:]
@@ -82,8 +87,8 @@ def _choose_record(inventory: Inventory, group: str, resume: bool, back: bool) -
             raise UsageError("there is no earlier roll to resume or to undo")
         return record
     if record and record.stopped:
-        resume_command = topology.command("roll", "--resume")
-        back_command = topology.command("roll", "--back")
+        resume_command = topology.command("roll", "--yes", "--resume")
+        back_command = topology.command("roll", "--yes", "--back")
         raise NotAsDeclared(
             f"the last roll stopped at {record.stopped}",
             hint=f"find and repair the cause, then {resume_command}; or restore the previous state with {back_command}",
@@ -154,10 +159,14 @@ def _require_serving(inventory: Inventory, progress: Progress, when: str) -> Non
 def _stop_error(topology: Topology, where: str, reason: str) -> PrimetimeError:
     return PrimetimeError(
         f"roll stopped {where}",
-        hint=f"{reason}; the other hosts still serve. Repair this, then continue with "
-        f"{topology.command('roll', '--yes', '--resume')}, or undo it with "
-        f"{topology.command('roll', '--yes', '--back')}",
+        hint=f"{reason}; the other hosts still serve. Repair this, then {_next_steps(topology)}",
     )
+
+
+def _next_steps(topology: Topology) -> str:
+    resume = topology.command("roll", "--yes", "--resume")
+    back = topology.command("roll", "--yes", "--back")
+    return f"continue with {resume}, or undo it with {back}"
 
 
 def _read(topology: Topology) -> Record | None:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from primetime.converge.engine.report import ConvergeReport
-from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.errors import Interrupted, NotAsDeclared, PrimetimeError, UsageError
 from primetime.drivers.nspawn import state
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.maintenance import roll as roll_fixed
@@ -101,6 +101,19 @@ def test_a_stopped_roll_continues_where_it_stopped(hosts: Hosts) -> None:
     assert roll(resume=True) == ["store-2", "store-1"]
     roll(back=True)
     assert not hosts.changed()
+
+
+def test_an_interrupted_roll_names_the_commands_that_continue_and_undo_it(hosts: Hosts) -> None:
+    def press_ctrl_c(text: str) -> None:
+        if text.startswith("after store-2"):
+            raise KeyboardInterrupt
+
+    commands = r"roll .*--yes --resume.* roll .*--yes --back"
+    with pytest.raises(Interrupted, match=commands):
+        roll_fixed.roll(HA, "store", press_ctrl_c)
+    with pytest.raises(NotAsDeclared, match=commands):
+        roll()
+    assert roll(resume=True) == ["store-2", "store-1"]
 
 
 def test_a_roll_is_reverted_in_reverse_order(hosts: Hosts) -> None:

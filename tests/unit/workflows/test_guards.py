@@ -7,7 +7,7 @@ import pytest
 
 from primetime.cli import _parser
 from primetime.core import notices
-from primetime.core.errors import NotAsDeclared
+from primetime.core.errors import Interrupted, NotAsDeclared
 from primetime.core.refusals import EmptySelector, Refusal
 from primetime.inventory import history
 from primetime.inventory.selection import Selection
@@ -266,6 +266,15 @@ def test_ctrl_c_offers_down_only_for_an_unfinished_first_creation(cluster, verb,
     monkeypatch.setattr("primetime.machines.driver_provider.remembered", lambda _: "nspawn")
     cluster.run([verb])
     assert " down " not in cluster.stderr
+
+
+def test_ctrl_c_advises_no_repetition_if_the_change_has_its_own_next_step(cluster, monkeypatch):
+    def raise_interrupt(*_):
+        raise Interrupted("continue with --resume")
+
+    monkeypatch.setattr("primetime.cli.converge.run", raise_interrupt)
+    assert (cluster.run(["converge"]), cluster.exit_code) == ("interrupted", 130)
+    assert cluster.stderr.endswith("interrupted: continue with --resume\n")
 
 
 def test_an_optional_group_is_added_only_after_the_guard(cluster):
