@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, nullcontext
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -21,7 +21,8 @@ from primetime.ledger import accepted_losses, check, dead_letters, spool_survey
 from primetime.ledger.fence import FENCE_TTL_S
 from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
 from primetime.ledger.report import Report
-from primetime.ledger.segment_status import UNCERTAIN_LOSS, Discrepancy
+from primetime.ledger.segment_status import POSSIBLY_LOST, UNCERTAIN_LOSS, Discrepancy
+from primetime.machines.providers import provider_for
 from primetime.rehearsal import record
 from primetime.rolespec.settings import value
 from primetime.shows.erase_again import applying_new_erasures
@@ -50,8 +51,19 @@ def check_ledger(
     inventory = _probe_hosts(topology, "shipper", "redis")
     with reporter.stage("ledger"):
         report = _check(inventory, runs, every_id, reporter.progress)
+    _warn_of_undeclared_hosts(topology, report.problems)
     is_host_down = report.is_redis_silent and inventory.down_among(inventory.topology.in_group("redis"))
     return LedgerCheck(report, NotAsDeclared.exit_code if report.problems or is_host_down else 0)
+
+
+def _warn_of_undeclared_hosts(topology: Topology, problems: Iterable[Discrepancy]) -> None:
+    """Only declared hosts are read, so the spool of any other seems to have disappeared."""
+    if not any(problem.what == POSSIBLY_LOST for problem in problems):
+        return
+    with suppress(PrimetimeError):  # the verdict stands without this hint
+        for name in provider_for(topology).list_undeclared():
+            found = f"{name} is not declared, so a spool on it counts as possibly lost"
+            notices.send(f"warning: {found}: before you accept a loss, see {topology.command('plan')}")
 
 
 @beside_data(*REDIS_GROUPS)
@@ -82,7 +94,10 @@ def accept_losses(
 ) -> list[Discrepancy]:
     """Give up all losses, or that of one segment, spool or show. Returns them."""
     with changing(topology, "ledger accept", dry=dry):
-        return _accept(_probe_hosts(topology, "shipper", "redis"), name, dry, every_id, reporter)
+        losses = _accept(_probe_hosts(topology, "shipper", "redis"), name, dry, every_id, reporter)
+    if dry:
+        _warn_of_undeclared_hosts(topology, losses)
+    return losses
 
 
 @beside_data(*REDIS_GROUPS)

@@ -5,6 +5,7 @@ from argparse import ArgumentParser, Namespace
 from collections import Counter
 from contextlib import nullcontext
 from dataclasses import replace
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import MagicMock, Mock
 
@@ -22,6 +23,7 @@ from primetime.core.verdict import Verdict
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.ledger import dead_letters
 from primetime.ledger.report import Report, text_lines
+from primetime.ledger.segment_status import POSSIBLY_LOST, Discrepancy
 from primetime.ledger.warehouse import status as warehouse_status
 from primetime.machines.local import provider as local
 from primetime.machines.maintenance.drain import drain
@@ -79,6 +81,19 @@ def test_no_losses_to_accept_names_the_witness_that_was_not_read(monkeypatch, wa
     monkeypatch.setattr(ledger.check, "of_cluster", lambda *_, **__: report)
     assert ledger.accept_losses(LONE, dry=True) == []
     assert warnings == ["warning: there may be losses that were not found: Redis does not answer"]
+
+
+@pytest.mark.parametrize("action", [ledger.check_ledger, partial(ledger.accept_losses, dry=True)])
+def test_a_spool_that_seems_lost_may_be_on_a_host_that_is_not_declared(action, monkeypatch, warnings):
+    problems = [Discrepancy(POSSIBLY_LOST, "01SPOOL", "the spool of edge-2 disappeared without a drain")]
+    monkeypatch.setattr(ledger, "changing", lambda *_, **__: nullcontext())
+    monkeypatch.setattr(ledger, "_probe_hosts", lambda *_: inventory_of(LONE))
+    monkeypatch.setattr(ledger, "_check", lambda *_: Mock(problems=problems, is_redis_silent=False))
+    monkeypatch.setattr(ledger, "_accept", lambda *_: problems)
+    monkeypatch.setattr(local.LocalProvider, "list_undeclared", lambda _: ["edge-2"])
+    action(LONE)
+    [warning] = warnings
+    assert warning.startswith("warning: edge-2 is not declared, so a spool on it counts as possibly lost")
 
 
 def test_replayed_letters_are_not_counted_without_redis(monkeypatch, capsys):
