@@ -13,6 +13,7 @@ import yaml
 from primetime.project.role_matrix import alert_rules
 from primetime.rolespec import incidents
 from primetime.rolespec.alerts import Alert, alerts_by_role, rules
+from primetime.rolespec.promtool import check_command, find_problems
 from tests.support.monitoring import live_show
 from tests.support.monitoring.alert_cases import CASES, STEP_S, Case
 
@@ -40,6 +41,14 @@ def expected(alert: Alert, case: Case) -> list[dict[str, Any]]:
 def test_promtool_accepts_the_rules(tmp_path: Path) -> None:
     (tmp_path / "rules.yml").write_text(rules(ALERTS.values()))
     promtool("check", "rules", tmp_path / "rules.yml")
+
+
+def test_rules_that_are_longer_than_an_argument_are_tested_to_their_end() -> None:
+    first = next(iter(ALERTS.values()))
+    text = rules([*ALERTS.values(), *ALERTS.values(), replace(first, name="Last", expression="up ==")])
+    assert len(text) > 128 * 1024
+    [problem] = find_problems(subprocess.getoutput(check_command(text)))
+    assert problem.startswith("the alert Last is invalid")
 
 
 @pytest.mark.parametrize("name", CASES)
