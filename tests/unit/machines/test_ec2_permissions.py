@@ -13,8 +13,10 @@ from botocore import xform_name
 
 from primetime.core.paths import REPO
 from primetime.drivers.aws.iam import Account
+from primetime.inventory import datanode_removal
 from primetime.machines.ec2.policies import documents, iam_policy, operator_policy
-from primetime.topology import parse
+from primetime.topology import ec2_names, parse
+from roles.hdfs import copies, journal, name_space
 from tests.support.production import PRODUCTION
 
 ACCOUNT = Account("123456789012", "aws")
@@ -80,6 +82,18 @@ def list_statements_of_hosts() -> Iterator[dict]:
     topology = parse(yaml.safe_dump(data), "t.yml")
     for group in topology.cloud.groups:
         yield from iam_policy.policy(topology, group, ACCOUNT)["Statement"]
+
+
+@pytest.mark.parametrize("record", [name_space.RECORD, journal.RECORD, copies.RECORD, datanode_removal.RECORD])
+def test_a_namenode_that_configures_itself_may_use_the_records_of_its_role(record: str) -> None:
+    topology = parse(PRODUCTION, "t.yml")
+    group = next(group for group in topology.cloud.groups if "hdfs/namenode" in group.roles)
+    target = f"arn:aws:s3:::{ec2_names.bucket(topology.name, topology.region, ACCOUNT)}/{ec2_names.record(record)}"
+    allowed = set()
+    for statement in iam_policy.policy(topology, group, ACCOUNT)["Statement"]:
+        if any(fnmatch.fnmatchcase(target, pattern) for pattern in statement["Resource"]):
+            allowed.update(statement["Action"])
+    assert {"s3:GetObject", "s3:PutObject"} <= allowed
 
 
 def list_secret_fields(shape, seen: set[str]) -> Iterator[str]:
