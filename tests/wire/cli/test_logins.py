@@ -153,6 +153,8 @@ def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_w
     write_inputs(servers, action)
     run(servers, line_of(action))
     expected = MORE_SURVEYS.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
+    if action == "rehearse" and size > 1:  # it keeps no answers, and asks which of several collectors are paused
+        expected += 1
     assert (set(servers.logins.values()), max(servers.surveys.values())) == ({1}, expected)
 
 
