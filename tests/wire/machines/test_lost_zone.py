@@ -88,7 +88,8 @@ def test_only_open_events_of_own_hosts_before_the_shows_end_are_named(aws, servi
     aws.answers["DescribeInstanceStatus"] = lambda _: (200, answer.encode())
     [outage] = Ec2Provider(EVENING).announced_outages(datetime(2030, 1, 5, tzinfo=UTC))
     assert outage.message == "AWS has announced instance-stop for cache-1 from 2030-01-01 10:00 UTC"
-    run = from_outside._Run(EVENING, SimpleNamespace(broadcast=None), quiet, 0, "quiz")
+    occasion = SimpleNamespace(broadcast=None, require_shippers=lambda: None)
+    run = from_outside._Run(EVENING, occasion, quiet, 0, "quiz")
     run._inventory_or_error = SimpleNamespace(down={}, fixed=EVENING.nodes)
     with pytest.raises(Warned, match="2 hosts answer; warning: AWS has announced instance-stop"):
         run._hosts(SimpleNamespace(prometheus=None))
