@@ -168,6 +168,13 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
         named["headers"] = {**(named.get("headers") or {}), "Content-MD5": base64.b64encode(digest).decode()}
         return super().upload_object(file_path, container, object_name, *more, **named)
 
+    def _upload_object(self, *words: Any, **named: Any) -> Any:
+        """NotFound if there is no such bucket, where libcloud would report a wrong checksum."""
+        sent = super()._upload_object(*words, **named)
+        if sent["response"].status == 404:
+            raise NotFound(_require_from_s3(sent["response"].refusal()))
+        return sent
+
     def get_container(self, container_name: str) -> Container:
         """An existing bucket. Raises if access is denied, where libcloud would assume that the bucket exists."""
         if self.connection.request(f"/{container_name}", method="HEAD").status == 404:

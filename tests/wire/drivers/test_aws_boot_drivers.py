@@ -9,7 +9,7 @@ from pathlib import Path
 import boto3
 import pytest
 
-from primetime.drivers.aws.errors import AlreadyExists, CredentialsRefused, PermissionMissing
+from primetime.drivers.aws.errors import AlreadyExists, CredentialsRefused, NotFound, PermissionMissing
 from primetime.drivers.aws.iam import IamDriver, StsDriver
 from primetime.drivers.aws.s3 import StorageDriver
 from primetime.drivers.aws.ssm_parameters import ParametersDriver
@@ -46,6 +46,8 @@ def test_an_object_is_read_back_unchanged_and_its_bucket_can_be_removed(
     storage.delete_object(found)
     assert storage.delete_container(bucket)
     assert storage.list_containers() == []
+    with pytest.raises(NotFound, match="NoSuchBucket"):  # `up` waits for a new bucket only after this error
+        storage.upload_object(str(sent), bucket, "bundles/1/a.tar")
 
 
 def test_a_parameter_is_encrypted_listed_without_its_value_and_removed(
