@@ -37,6 +37,7 @@ DEBUG_ADMIN = "org.apache.hadoop.hdfs.tools.DebugAdmin"
 FILE = re.compile(r"(/.*) \d+ bytes, (?:replicated: replication=(\d+)|erasure-coded)")
 BLOCK = re.compile(r"\d+\. \S+ len=\d+ (Live|Expected)_repl=(\d+)")
 LOCATION = re.compile(r"DatanodeInfoWithStorage\[([^,]+),")
+LOG_NAME = re.compile(r"(?P<writer>.*)\.(?P<began_ms>\d+)(?:\.meta)?")
 LAST_LINE = re.compile(r"The filesystem under path '.*' is |Path '.*' does not exist")
 
 
@@ -46,6 +47,7 @@ class Block:
     is_open: bool
     copies: int
     requested: int  # the number that its file asks for
+    is_placed: bool = True  # on any DataNode, also a dead one
 
     @property
     def is_current_log(self) -> bool:
@@ -93,6 +95,23 @@ class NameNode:
         return sum(each["remaining"] >= free_bytes for each in in_service)
 
     def list_blocks(self, folder: str) -> Iterator[Block]:
+        """Leaves out a log that HBase gave up at once because no DataNode answered. It stays open and empty."""
+        unplaced = []
+        latest_ms: dict[str, int] = {}  # by writer
+        for block in self._list_all_blocks(folder):
+            name = LOG_NAME.fullmatch(block.path) if block.is_current_log else None
+            if name:
+                writer = name["writer"]
+                latest_ms[writer] = max(latest_ms.get(writer, 0), int(name["began_ms"]))
+            if name and not block.is_placed:
+                unplaced.append((block, name))
+            else:
+                yield block
+        for block, name in unplaced:
+            if int(name["began_ms"]) == latest_ms[name["writer"]]:
+                yield block
+
+    def _list_all_blocks(self, folder: str) -> Iterator[Block]:
         live = {each["xferaddr"] for each in self.list_datanodes()}
         path = line = ""
         requested = 0
@@ -105,8 +124,9 @@ class NameNode:
                 requested = int(file[2] or 0)
             elif block := BLOCK.match(line):
                 is_open = block[1] == "Expected"
-                copies = len(live.intersection(LOCATION.findall(line))) if is_open else int(block[2])
-                yield Block(path, is_open, copies, requested)
+                locations = LOCATION.findall(line)
+                copies = len(live.intersection(locations)) if is_open else int(block[2])
+                yield Block(path, is_open, copies, requested, is_placed=bool(locations))
         if not LAST_LINE.match(line):
             raise ValueError(f"fsck ended with {line!r}")
 

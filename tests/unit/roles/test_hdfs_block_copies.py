@@ -13,6 +13,8 @@ from primetime.rolespec.block_copies import TEMPLATE, TOO_FEW
 LOG = "/hbase/WALs/store-1,16020,1799034126057/store-1%2C16020%2C1799034126057.1799034133979"
 MASTER_LOG = "/hbase/MasterData/WALs/store-1,16000,1799034123724/store-1%2C16000%2C1799034123724.1799034130749"
 SPLIT_LOG = LOG.replace("057/", "057-splitting/")
+LATER_LOG = LOG.replace("133979", "199999")
+META_LOG, LATER_META_LOG = (path.replace("057.", "057.meta.") + ".meta" for path in (LOG, LATER_LOG))
 FIRST, SECOND, DEAD = "10.0.0.1:9866", "10.0.0.2:9866", "10.0.0.3:9866"
 
 
@@ -69,6 +71,9 @@ def hdfs(monkeypatch):
     [
         (listing(LOG, FIRST), "has 1 of 2 copies: a converge replaces it"),
         (listing(LOG, FIRST, DEAD), "has 1 of 2 copies"),
+        (listing(LOG), "has 0 of 2 copies"),
+        (listing(LOG, DEAD) + listing(LATER_LOG, FIRST, SECOND), "has 0 of 2 copies"),
+        (listing(META_LOG) + listing(LATER_LOG, FIRST, SECOND), "has 0 of 2 copies"),
         (listing(MASTER_LOG, FIRST), "a converge replaces it"),
         (listing(SPLIT_LOG, DEAD), "has 0 of 2 copies"),
         (listing("/team/a file", FIRST), "the open file /team/a file has 1 of 2 copies: stop its writer"),
@@ -85,6 +90,8 @@ def test_a_block_on_a_single_disk_is_named_with_its_remedy(hdfs, file, advice, c
     "file",
     [
         listing(LOG, FIRST, SECOND, requested=3),
+        listing(LOG) + listing(LATER_LOG, FIRST, SECOND),  # HBase began the first while no DataNode answered
+        listing(META_LOG) + listing(LATER_META_LOG, FIRST, SECOND),
         listing("/hbase/data/default/events/1/.tmp/e/2", FIRST),
         listing("/hbase/oldWALs/log", FIRST, is_open=False),
     ],
