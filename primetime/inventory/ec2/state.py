@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
-from libcloud.common.types import LibcloudError
 from libcloud.storage.base import Container
 
 from primetime.core import history
@@ -26,7 +25,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_bytes
 from primetime.core.history import Entry
 from primetime.core.paths import cache
-from primetime.drivers.aws.errors import AwsError, NotFound
+from primetime.drivers.aws.errors import NotFound
 from primetime.inventory.cluster_state import ClusterState
 from primetime.inventory.ec2.resources import Aws, aws
 from primetime.inventory.ec2.ssh import private_key
@@ -55,8 +54,8 @@ class BucketState(ClusterState):
             for entry in entries:
                 self._put(f"{ec2_names.HISTORY}/{entry.id}", history.encode([entry]))
                 on_stored(entry)  # the time may not suffice for all
-        except LibcloudError as error:
-            if isinstance(error, AwsError) or self.exists():
+        except NotFound:  # `down` has deleted the bucket, or a new one is not visible yet
+            if self.exists():
                 raise
 
     def read_history(self, last: int, known: Collection[str]) -> list[Entry]:
