@@ -18,6 +18,7 @@ from primetime.inventory import availability, service_health, service_probe
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.machines.provider import Status
 from primetime.topology import load
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture
@@ -30,8 +31,14 @@ def logins(tmp_path, monkeypatch):
     monkeypatch.setattr(surveys, "_surveys", {})
     monkeypatch.setattr(ssh_logins, "_logins", {})
     yield tmp_path / "logins"
-    for login in ssh_logins._logins.values():
+    wait_for(end_surveys, "the end of the surveys")  # a late one would leave its hung login to the next test
+
+
+def end_surveys():
+    have_ended = all(each.has_answered.done() for each in surveys._surveys.values())
+    for login in list(ssh_logins._logins.values()):
         login.close(has_timed_out=True)
+    return have_ended
 
 
 def state_of_store():
