@@ -13,7 +13,9 @@ from primetime.archive import shows
 from primetime.archive.hadoop import Shell, through
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Destination
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, UsageError
+from primetime.core.plurals import plural
 from primetime.core.progress import Reporter
 from primetime.inventory.answering import answering
 from primetime.inventory.hbase_client import hbase_of
@@ -31,7 +33,6 @@ from primetime.topology import unshipped
 from primetime.workflows.changing import changing
 
 BATCH = 10_000
-UNREAD = "unread"  # beside the states of the ledger
 # The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
 # because that configuration sends warnings to standard output, between the bytes of a file.
 FS_SHELL = (
@@ -120,15 +121,15 @@ def send_show(
 
 @beside_data()
 def incomplete_segments(inventory: Inventory, show: str) -> dict[str, str]:
-    """Segments that have, or may have, events of a show and are not fully stored: name → state."""
+    """Segments that have events of a show and are not fully stored: name → state. Warns of those that may have some."""
     with closing(hbase_of(inventory)) as hbase:
         unread = unread_segments.find(hbase, partial(_survey_spools, inventory))
         rows = everything(hbase)
-    states = {str(segment): UNREAD for segment in unread}
-    for segment, row in rows.items():
-        if row.state != DONE and show in row.read_by_show:
-            states[str(segment)] = row.state
-    return states
+    if unread:
+        cause = f"a stopped or late shipper has not read {plural(len(unread), 'segment')}"
+        step = f"see {inventory.topology.command('ledger')}, and archive the show again later"
+        notices.send(f"warning: events of {show} may be left out, because {cause}: {step}")
+    return {str(segment): row.state for segment, row in rows.items() if row.state != DONE and show in row.read_by_show}
 
 
 def _survey_spools(inventory: Inventory, positions: dict[str, Any]) -> list[SurveyedSpool]:

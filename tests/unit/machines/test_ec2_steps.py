@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from primetime.cli import spool
+from primetime.core.console import Console
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.errors import AlreadyExists, NotFound
@@ -140,6 +143,16 @@ def test_a_spool_that_stays_damaged_is_tried_again_and_reported(monkeypatch: pyt
     assert (volumes.ex_unmark_volume.calls, len(step.calls)) == ([("vol-1", [KEPT], {})], 1)
     with pytest.raises(UsageError, match=r"vol-2 is not a spool of a terminated instance .* Those are: vol-1"):
         orphaned_spools.adopt(services(), EVENING, "vol-2", len)
+
+
+@pytest.mark.parametrize(("is_stored", "code"), [(True, 0), (False, 3)])
+def test_spool_adopt_exits_3_unless_the_events_are_stored(monkeypatch, is_stored, code):
+    monkeypatch.setattr(spool, "load", Answers(EVENING))
+    monkeypatch.setattr(spool, "changing", Answers(nullcontext()))
+    monkeypatch.setattr(spool.up_down, "services", Answers(services()))
+    monkeypatch.setattr(orphaned_spools, "adopt", Answers(orphaned_spools.Adopted("vol-1: done", is_stored)))
+    arguments = SimpleNamespace(topology="evening", action="adopt", volume="vol-1")
+    assert spool.run(arguments, Console()) == code
 
 
 @pytest.mark.parametrize(("keys", "looks"), [((b"key",), 0), ((None, None, b"key"), 1)])
