@@ -15,7 +15,7 @@ from primetime.topology.abilities import Ability
 from primetime.workflows.policy import Effect, Policy
 
 _NEED_NO_CLUSTER = ("demo", "doctor", "validate", "show capacity")
-_CONFIRMED = ("up", "converge")
+_PASS_WORDS_ON = ("ssh", "exec")
 
 
 def announce(default: Topology, action: str, policy: Policy, words: Sequence[str]) -> None:
@@ -25,7 +25,7 @@ def announce(default: Topology, action: str, policy: Policy, words: Sequence[str
     verb, *rest = words
     if policy.effect is Effect.DESTROYS and "--dry-run" not in rest:  # a guess must not delete anything
         rest.insert(rest.index("--") if "--" in rest else len(rest), "--dry-run")
-    elif verb in _CONFIRMED:  # the consent was for another cluster
+    elif verb not in _PASS_WORDS_ON:  # the consent was for another cluster
         rest = [word for word in rest if word not in ("--yes", "-y")]
     for name, file in ownership.local_clusters().items():
         found = f"{default.name} has no hosts, but {name} is on this machine"
