@@ -158,6 +158,7 @@ def test_a_release_is_not_active_on_hosts_that_were_down(monkeypatch, capsys):
     assert [", except on web-2" in sentence for sentence in sentences] == [True] * 4
 
 
+@pytest.mark.usefixtures("no_local_hosts")
 def test_a_search_for_security_updates_says_nothing_of_others():
     patch._report_work(inventory_of(LONE), {"edge-1": Pending()}, reporter := Mock(), dry=True, security=True)
     reporter.print.assert_called_once_with("edge-1: no security updates")

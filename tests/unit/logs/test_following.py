@@ -31,6 +31,7 @@ from tests.support.log_store import inventory
 signal.signal(signal.SIGINT, signal.default_int_handler)
 logs.live = lambda _: inventory()
 logs.mark_silent_hosts = lambda inventory, _: inventory  # the stand-in for ssh has no shared logins
+logs.maintenance.windows = lambda _: {}  # not those of this machine's demo
 sys.argv[1:] = ["logs", "-f", "-t", "demo"]
 cli.main()
 """

@@ -88,6 +88,7 @@ def test_up_and_converge_warn_and_go_on(command, tmp_path, monkeypatch, capsys):
     assert "group extra has collector without shipper" in capsys.readouterr().out
 
 
+@pytest.mark.usefixtures("no_local_hosts")
 def test_verify_fails_for_a_collector_without_a_shipper(monkeypatch):
     topology = parse(LONE, "t.yml")
     monkeypatch.setattr(verify, "live", lambda _: Mock(topology=topology))
