@@ -26,9 +26,9 @@ from pyinfra.api.state import State, StateOperationHostData
 from pyinfra.connectors.util import CommandOutput
 from pyinfra.context import ContextObject, ctx_host
 from pyinfra.facts.server import Command
-from pyinfra.operations import files
+from pyinfra.operations import files, systemd
 
-from primetime.converge import masked_secrets
+from primetime.converge import masked_secrets, restart
 from primetime.core import bind_mount
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
@@ -49,6 +49,7 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (util, "get_file_io"),
     (operations, "_run_host_op_with_context"),
     (files, "_raise_or_remove_invalid_path"),
+    (systemd, "handle_service_control"),
 )
 # Functions that read `state.cwd` → their variable with the path to read. Others call it `src`. `files.get` writes.
 _PATH_VARIABLES = {
@@ -85,6 +86,24 @@ def install() -> None:
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
     _replace(files, "_raise_or_remove_invalid_path", _explaining_links(files._raise_or_remove_invalid_path))
+    _replace(systemd, "handle_service_control", _restarting_while_it_starts(systemd.handle_service_control))
+
+
+def _restarting_while_it_starts(control: Callable[..., Iterator[Any]]) -> Callable[..., Iterator[Any]]:
+    """Restart a unit that is starting, for the operations of every role.
+
+    pyinfra would only start it, which joins the start with the old files. For a crashing service, that fails.
+    """
+
+    def controlled(
+        host: Host, unit: str, statuses: dict[str, bool], pattern: str, running: Any, restarted: Any, *rest: Any
+    ) -> Iterator[Any]:
+        would_only_start = running and restarted and not statuses.get(unit)
+        if would_only_start and restart.state_of(unit).get("ActiveState") == "activating":
+            statuses = {unit: True}
+        return control(host, unit, statuses, pattern, running, restarted, *rest)
+
+    return controlled
 
 
 def _explaining_links(refuse: Callable[..., Iterator[Any]]) -> Callable[..., Iterator[Any]]:

@@ -20,7 +20,7 @@ image: bookworm
 partial: true
 shows: [quiz]
 groups:
-  db: {{roles: [warehouse], count: 1, memory_mb: 768}}
+  db: {{roles: [warehouse, collector, shipper], count: 1, memory_mb: 1024}}
 operators:
   stays: {STAYS}
 """
@@ -62,6 +62,14 @@ def test_a_converge_restores_running_state(cli, damage, repair):
     shell(cli, damage)
     assert [change["operation"] for change in cli.json("converge")["changes"]] == [repair]
     assert shell(cli, STATE) == before
+
+
+def test_one_converge_repairs_a_service_that_crashes_while_it_starts(cli):
+    shell(cli, "echo broken >>/etc/primetime/shipper/shipper.toml; systemctl restart --no-block primetime-shipper")
+    wait_for(lambda: "start-post" in shell(cli, "systemctl show -P SubState primetime-shipper"), "the doomed start")
+    operations = [change["operation"] for change in cli.json("converge")["changes"]]
+    assert operations == ["Shipper | Write shipper.toml", "Shipper | Restart the shipper on its new configuration"]
+    assert shell(cli, "systemctl is-active primetime-shipper").strip() == "active"
 
 
 def test_verify_says_that_the_firewall_is_not_loaded(cli):

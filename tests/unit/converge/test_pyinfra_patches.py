@@ -31,6 +31,7 @@ KNOWN = {
     "api.operation:_wrap_operation": "ab90364ac758",
     "api.operation:OperationMeta": "c4a8b13f529a",
     "operations.files:_raise_or_remove_invalid_path": "93755a1223be",
+    "operations.util.service:handle_service_control": "cf057f2ddc13",
 }
 
 
