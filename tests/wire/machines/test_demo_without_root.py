@@ -137,6 +137,9 @@ def test_the_audience_sees_its_question_race_to_a_proved_winner(cluster, tmp_pat
         assert page.text("goal") + page.text("scale") == "A burst is 100,000 phones· 10% of a million"
         assert not re.search("update|ledger|dead letter", page.main_screen(), re.IGNORECASE)
         page.save("1-before")
+        wait_for(lambda: page.text("mark"), "the page's first verdict")
+        if ask(cluster.page, "/snapshot")["proof"]["uncompared"]:  # earlier tests have sent events past the page
+            page.watch("c", "count")
 
         winners = []
         for press in (1, 2):
