@@ -14,13 +14,20 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO, cache
-from primetime.drivers.nspawn import leftovers
+from primetime.drivers.nspawn import cgroup
 from tests.conftest import Cli
 from tests.support.docs.documented import texts
 
 # A namespace that ends with its first process, and what is in it: no link but lo, no route, a resolver that is nowhere,
 # and nothing of this machine's own hosts. sysfs anew, since it shows the links of the namespace that mounted it.
-ALONE = """
+# One control group becomes the top of each hierarchy, or `doctor` would take the hosts of other tests for leftovers.
+GROUP = "primetime/test-isle-namespace"
+ALONE = f"""
+for hierarchy in $(findmnt --noheadings --list --types cgroup,cgroup2 --output TARGET); do
+    [ -d "$hierarchy/{GROUP}" ] || continue
+    echo 0 > "$hierarchy/{GROUP}/first/cgroup.procs"
+    mount --bind "$hierarchy/{GROUP}/first" "$hierarchy"
+done
 mount --bind "$0" /var/lib
 mount -t tmpfs tmpfs /run
 mkdir /run/groups
@@ -31,7 +38,7 @@ echo nameserver 192.0.2.53 > /run/resolv.conf
 mount --bind /run/resolv.conf "$(readlink -f /etc/resolv.conf)"
 ip link set lo up
 [ -z "$(ip route)" ]
-exec sh -ec "$1"
+exec unshare --cgroup sh -ec "$1"
 """
 WITHIN = ("setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--pid", "--mount-proc", "--fork")
 VERBS = ("demo", "converge", "verify", "demo reset", "down --yes")
@@ -148,8 +155,11 @@ def alone(state: Path, lines: list[str]) -> list[dict[str, Any]]:
     """The results of these commands, one after the other, in a namespace of their own; each must exit 0."""
     script = "\n".join(lines)
     words = [*WITHIN, "--kill-child", "sh", "-ec", ALONE, str(state), script]
-    done = subprocess.run(words, capture_output=True, text=True, stdin=subprocess.DEVNULL)
-    for prefix in ("test-isl", "test-metal"):
-        leftovers.sweep(prefix)  # their control groups, had they died
+    cgroup.make(GROUP)
+    try:
+        done = subprocess.run(words, capture_output=True, text=True, stdin=subprocess.DEVNULL)
+    finally:
+        cgroup.kill(GROUP)
+        cgroup.remove(GROUP)
     assert done.returncode == 0, f"{done.stdout[-9000:]}\n{done.stderr[-6000:]}"
     return [json.loads(line) for line in done.stdout.splitlines()]
