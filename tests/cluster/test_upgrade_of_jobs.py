@@ -16,6 +16,7 @@ pytestmark = [pytest.mark.long, pytest.mark.needs("history")]
 
 S3 = "198.51.100.23"  # an address of this machine outside the cluster's network
 ARCHIVE = "hdfs:///archive"
+MAKE_A_BACKUP_DUE = """sed -i 's/"every_s": .*/"every_s": 1,/' /etc/primetime/backup/config.json"""
 TOPOLOGY = f"""\
 name: test-old-jobs
 provider: nspawn
@@ -103,11 +104,12 @@ def test_up_and_converge_lose_no_event_log_line_or_backup(tmp_path, monkeypatch,
             now.run("up")
             assert now.json("converge")["changes"]
         wait_until_stored(now, earlier | later)
-        log(now, "sent-afterwards")
-        run_jobs(now)
-
         assert now.json("converge")["changes"] == []
         assert now.json("verify")["failed"] == []
+
+        log(now, "sent-afterwards")
+        now.ssh("store-1", MAKE_A_BACKUP_DUE)
+        run_jobs(now)
         assert archived_lines(now) == ["archived-before", "only-in-the-log-store", "sent-afterwards"]
         now.run("backup", "check")
         first, second = sorted(backup["events"] for backup in now.json("backup", "list")["backups"])
