@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -42,6 +43,20 @@ def open_segment(server: Server) -> tuple[Path, bytes]:
     draft = server.spool / "w00.number.new"
     wait_for(lambda: draft.exists() and draft.read_text() == "2\n", "the next segment to be prepared")
     return path, compact(first)
+
+
+def wait_until_sealed(server: Server, path: Path) -> None:
+    """The new name is visible before strace has logged the rename. The worker closes the file only after that."""
+    sealed = path.resolve().with_suffix(".sealed")
+    descriptors = Path(f"/proc/{worker(server)}/fd")
+
+    def is_closed() -> bool:
+        with suppress(FileNotFoundError):  # a descriptor was closed while they were listed
+            return sealed not in map(Path.readlink, descriptors.iterdir())
+        return False
+
+    wait_for(sealed.exists, "the damaged segment to be sealed")
+    wait_for(is_closed, "the worker to close it")
 
 
 def of_segment(calls: list[str]) -> list[str]:
@@ -87,7 +102,7 @@ def test_a_segment_is_never_synced_again_after_a_failed_sync(server: Server) -> 
     path, first = open_segment(server)
     with traced(server.spool, pid=worker(server), fail="fdatasync") as calls:
         answer = server.post([event()])
-        wait_for(path.with_suffix(".sealed").exists, "the damaged segment to be sealed")
+        wait_until_sealed(server, path)
     assert (answer.status, answer.text) == (503, "fdatasync: Input/output error\n")
     assert of_segment(calls) == [
         *("write 1.open", "sync 1.open FAILED"),
@@ -109,7 +124,7 @@ def test_a_segment_is_never_synced_again_after_an_error_in_the_committer(server:
     broken.touch()
     with traced(server.spool, pid=worker(server)) as calls:
         assert server.post([event()]).status == 503
-        wait_for(path.with_suffix(".sealed").exists, "the damaged segment to be sealed")
+        wait_until_sealed(server, path)
     assert of_segment(calls) == ["write 1.open", "truncate 1.open", "rename 1.open 1.sealed"]
     assert server.stored() == [first]
 
