@@ -14,14 +14,15 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO, cache
-from primetime.drivers.nspawn import cgroup
+from primetime.drivers.nspawn import cgroup, leftovers
 from tests.conftest import Cli
 from tests.support.docs.documented import texts
 
 # A namespace that ends with its first process, and what is in it: no link but lo, no route, a resolver that is nowhere,
 # and nothing of this machine's own hosts. sysfs anew, since it shows the links of the namespace that mounted it.
 # One control group becomes the top of each hierarchy, or `doctor` would take the hosts of other tests for leftovers.
-GROUP = "primetime/test-isle-namespace"
+NAMESPACE = "test-isle-namespace"
+GROUP = f"primetime/{NAMESPACE}"
 ALONE = f"""
 for hierarchy in $(findmnt --noheadings --list --types cgroup,cgroup2 --output TARGET); do
     [ -d "$hierarchy/{GROUP}" ] || continue
@@ -159,7 +160,6 @@ def alone(state: Path, lines: list[str]) -> list[dict[str, Any]]:
     try:
         done = subprocess.run(words, capture_output=True, text=True, stdin=subprocess.DEVNULL)
     finally:
-        cgroup.kill(GROUP)
-        cgroup.remove(GROUP)
+        leftovers.sweep(NAMESPACE)  # also the group above it, if that is empty
     assert done.returncode == 0, f"{done.stdout[-9000:]}\n{done.stderr[-6000:]}"
     return [json.loads(line) for line in done.stdout.splitlines()]
