@@ -145,7 +145,11 @@ def test_both_see_the_same_history(team: Team) -> None:
     entries = team.second.json("history")["history"]
     assert entries == team.first.json("history")["history"]
     commands = [(entry["by"].partition("@")[0], entry["command"].removesuffix(" --json")) for entry in entries]
-    assert commands[0] == ("first", "up") and ("second", "app --json rollback") in commands
+    assert commands[0] == ("first", "up")
+    deployed = next(command for _, command in commands if command.startswith("app --json deploy"))
+    release = deployed.partition("  # ")[2].partition(" (commit ")[0]
+    assert release.startswith("release ")
+    assert ("second", f"app --json rollback  # {release}") in commands
     assert commands[-3:] == [("first", "converge"), ("second", "secret set TOKEN"), ("first", "converge")]
     assert {entry["commit"] for entry in entries} == {git(team.first.project, "rev-parse", "HEAD")}
 
