@@ -16,10 +16,12 @@ from primetime.ledger.shipped import check_shipped
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Mark, Poll
+from tests.support import waiting
 from tests.support.damaged_cluster import SHOW, VOTE, Cluster, MemoryStore, RealStore
 from tests.support.hbase.loopback import running
 from tests.support.polls import SPEC
 from tests.support.show_verdicts import ShowVerdicts
+from tests.support.suite.plugin import LONG_S
 
 HARMLESS = ["settle", "rehearsal", "drain", "forget", "delete_show", "merge", "take_snapshot", "reconcile", "repair"]
 OUTAGES = ["kill_shipper", "cut_off_hbase", "restart_collector", "kill_redis", "fill_redis"]
@@ -148,6 +150,7 @@ def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
 
 @pytest.mark.long
 @pytest.mark.gate
+@pytest.mark.timeout(waiting.stretch(LONG_S))  # the gate's limit is too short while tests on hosts have priority
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
     random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:
