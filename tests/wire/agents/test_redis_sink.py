@@ -14,11 +14,11 @@ import redis
 
 from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.storage.counts.client import Login, connect
-from primetime.storage.spool.directory import Spool
+from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_stream import QUARTER_MS
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, ShipperKilled, Writer, event, record, vote
-from tests.support.waiting import TIMEOUT_S, stretch
+from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
 pytestmark = pytest.mark.quick
 
@@ -334,6 +334,20 @@ def test_segments_removed_before_redis_counted_them_are_marked(tmp_path: Path, c
     Writer(tmp_path, 5).write(event(5)).seal()
     count(tmp_path, client, until="6:0")
     assert client.hgetall(f"gap:{SOURCE}") == {"2:0": "5:0"}
+
+
+def test_a_renamed_segment_is_counted_once_and_marked_only_when_the_next_one_begins(tmp_path: Path, client):
+    writer = Writer(tmp_path, 1).write(event(1))
+    sink = count(tmp_path, client, until=(position := f"1:{writer.bytes}"))
+    writer.write(event(2)).seal()
+    Spool(tmp_path).rename_to_new_source(SegmentId(SOURCE, 1))
+    wait_for(sink.step, "the renamed segment is counted")
+    assert client.get(f"total:{SHOW}") == "2"
+    assert client.exists(f"gap:{SOURCE}") == 0
+    Writer(tmp_path, 2).write(event(3)).seal()
+    go_on(sink, client, until="3:0")
+    assert client.get(f"total:{SHOW}") == "3"
+    assert client.hgetall(f"gap:{SOURCE}") == {position: "2:0"}
 
 
 def test_a_redis_added_after_the_first_segment_has_a_gap(tmp_path: Path, client: redis.Redis) -> None:
