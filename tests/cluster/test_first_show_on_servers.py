@@ -1,7 +1,7 @@
 """The topology of docs/hosts/servers-production.md, from `init` to its removal, as a team would run it.
 
 The tests type the commands of the manual and of primetime's messages, and depend on their order. Instead of waiting,
-they move the show's start and start the timers' jobs.
+they move the show's start and start the timers' jobs. The steps of the gate must pass with and without the others.
 """
 
 import gzip
@@ -52,7 +52,7 @@ from tests.support.monitoring.on_call import Incident, handle, require_every_vot
 from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
 from tests.support.workstation import Workstation
 
-pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
 
 SERVERS, SECURITY = "docs/hosts/servers.md", "docs/run/security.md"
 DOCTOR, PLAN, BUCKET_KEYS, LOG_KEYS = own_commands(SERVERS_PAGE, "primetime doctor")
@@ -90,12 +90,17 @@ def wait_until_exact(team: Team) -> None:
         wait_for(is_proved, f"the verdict of {line} is proved", CLUSTER_S)
 
 
+def hosts_that_admit(operator: Workstation) -> list[str]:
+    return [node for node in REMAINING if can_log_in(operator, node)]
+
+
 def run_job(team: Team, node: str, job: str) -> str:
     """Start a job as its timer does, and return its log."""
     log = f"journalctl --sync; journalctl -q -o cat -u primetime-{job}"
     return team.console(node, f"systemctl start primetime-{job} || failed=1; {log}; exit ${{failed:-0}}")
 
 
+@pytest.mark.gate
 def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
     team.first.run(f"primetime init {PROJECT}", f"git init --quiet {PROJECT}")
     with editing(team.first) as topology:
@@ -104,11 +109,13 @@ def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
     assert "still lacks" not in team.first.run(DOCTOR, PLAN)
 
 
+@pytest.mark.gate
 def test_the_commands_of_the_page_create_the_cluster(team: Team) -> None:
     team.type_with_secrets(team.first, [BUCKET_KEYS, LOG_KEYS, *APPLY])
     shutil.copy(team.first.home / ".primetime" / "backup-keys" / NAME, team.centre.folder / "backup.key")
 
 
+@pytest.mark.gate
 def test_a_host_takes_the_first_backup_with_the_keys_of_the_topology(team: Team) -> None:
     run_job(team, "master-2", "backup")
     assert team.first.json("primetime backup list")["backups"]
@@ -127,6 +134,7 @@ def test_a_log_file_of_a_collector_reaches_the_archive(team: Team) -> None:
     assert [entry["MESSAGE"] for entry in map(json.loads, lines.splitlines()) if "PRIMETIME_FILE" in entry] == [record]
 
 
+@pytest.mark.gate
 def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     *checks, ready = own_commands(PAGE, "show ready")
     for line in checks:
@@ -158,6 +166,7 @@ def test_it_is_no_go_while_the_public_port_is_closed(team: Team) -> None:
     assert SITE in failed["burst"] and set(failed) <= {"burst", "certificate", "name", "origins"}
 
 
+@pytest.mark.gate
 def test_a_second_operator_needs_only_a_clone_and_a_listed_key(team: Team) -> None:
     assert not can_log_in(team.second, STOPPED)
     with editing(team.first) as topology:
@@ -186,6 +195,7 @@ def test_the_message_and_the_manual_end_an_incident_on_air(team: Team, incident:
         handle(site, incident)
 
 
+@pytest.mark.gate
 def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
     team.second.run(OPEN)
     team.vote(60)
@@ -195,6 +205,7 @@ def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
     team.second.run("primetime backup")
 
 
+@pytest.mark.gate
 def test_the_runbook_of_the_alert_brings_the_host_back(team: Team) -> None:
     def is_paged() -> bool:
         return any(STOPPED in text for text in team.centre.channels.texts("pagerduty", "runbooks/TargetDown.md"))
@@ -218,6 +229,7 @@ def test_the_runbook_of_the_alert_brings_the_host_back(team: Team) -> None:
     team.second.run(status)
 
 
+@pytest.mark.gate
 def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up(team: Team) -> None:
     wait_until_stored(team)
     team.centre.cut_power(ADDRESSES[ABANDONED])
@@ -239,6 +251,7 @@ def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up
     assert recount.splitlines()[-2:] == [f"{choice}|{votes}" for choice, votes in counted.most_common()]
 
 
+@pytest.mark.gate
 def test_the_advised_command_abandons_the_collector_with_the_protection_on(team: Team) -> None:
     refusal = team.second.run("primetime converge --during-show", code=3)
     [advised] = re.findall(r"primetime down .*--purge[ a-z-]*$", refusal, re.MULTILINE)
@@ -289,7 +302,7 @@ def test_a_revoked_operator_can_log_in_nowhere(team: Team) -> None:
     assert team.second.json("primetime ledger reconcile")["different"] == 0
     with team.voting():
         team.second.run(converge)
-    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+    assert hosts_that_admit(team.first) == []
 
 
 def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Team) -> None:
@@ -309,7 +322,7 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
     with team.voting():
         for line in (up, *others):
             team.second.run(line)
-    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+    assert hosts_that_admit(team.first) == []
     wait_until_stored(team)
 
 
@@ -331,8 +344,10 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
     wait_until_exact(team)
 
 
+@pytest.mark.gate
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
     team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
+    admitting = hosts_that_admit(team.first)  # none, if the step that revokes this operator has run
     [purge] = own_commands(SERVERS, "racks --purge")
     assert "has protect_data" in team.second.run(purge, code=1)
     with editing(team.second) as topology:
@@ -342,10 +357,11 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
     for node in REMAINING:
         differences = team.centre.state(ADDRESSES[node]) ^ team.bare[node]
         assert [line for line in differences if not PACKAGE_USER.search(line)] == [], node
-        assert can_log_in(team.second, node)
-    assert [node for node in REMAINING if can_log_in(team.first, node)] == []
+    assert hosts_that_admit(team.second) == REMAINING
+    assert hosts_that_admit(team.first) == admitting
 
 
+@pytest.mark.gate
 def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:
     """The new cluster has three of the purged servers."""
     laptop, safe = workstation(team.centre.folder / "third"), team.centre.folder
