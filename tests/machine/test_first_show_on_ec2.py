@@ -2,7 +2,7 @@
 
 The tests type the commands of that page and of docs/hosts/ec2.md, with exactly the exported policy, and depend on their
 order. Instead of waiting, they start the timers' jobs. At the end, the show is moved and overruns, and the cluster
-parks and wakes.
+parks and wakes. The gate runs only the steps with its mark, so those must not depend on the others.
 """
 
 import json
@@ -19,13 +19,13 @@ from primetime.core.paths import REPO
 from tests.support import counter_role
 from tests.support.docs.documented import block_with
 from tests.support.docs.first_show_page import APPLY, PAGE
-from tests.support.first_show.ec2_team import AUDIENCE, Team, ec2_team, shrink
+from tests.support.first_show.ec2_team import AUDIENCE, DOMAIN, Team, ec2_team, shrink
 from tests.support.first_show.steps import CLOSE, OPEN, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
 from tests.support.simulated_ec2.network import BALANCER
 from tests.support.simulated_ec2.walk import FILL_CACHE
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.gate, pytest.mark.long, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.long, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
 
 REHEARSED = 10_000
 REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
@@ -60,6 +60,7 @@ def fill_cache(team: Team) -> None:
     team.run_with_mirrors(f"PYTHONPATH={REPO} {sys.executable} -BPc '{FILL_CACHE}'")
 
 
+@pytest.mark.gate
 def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
     team.type("init")
     assert team.line("cd") == f"cd {PROJECT}"
@@ -87,12 +88,12 @@ def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
     assert (sent["acked"], sent["stored"], sent["missing"]) == (REHEARSED, REHEARSED, 0)
 
 
+@pytest.mark.gate
 def test_the_commands_of_the_page_harden_the_running_cluster(team: Team) -> None:
     instances = set(team.aws.hosts)
     with editing(team.first) as topology:
         topology |= team.topology()
         topology["groups"]["collector"]["roles"].append("counter")
-        del topology["settings"]["collector_origins"]
     fill_cache(team)
     team.grant_policy()
     assert team.line("certificate set") in APPLY
@@ -107,12 +108,12 @@ def test_the_commands_of_the_page_harden_the_running_cluster(team: Team) -> None
     assert set(team.aws.hosts) == instances
 
 
-def test_the_generated_pipeline_applies_the_last_key_and_a_further_role(team: Team) -> None:
+def test_the_generated_pipeline_applies_a_setting_and_a_further_role(team: Team) -> None:
     for name, text in {"roles/agent/deploy.py": AGENT, "files/agent.conf": "studio = 7\n"}.items():
         (team.first.project / name).parent.mkdir()
         (team.first.project / name).write_text(text)
     with editing(team.first) as topology:
-        topology["settings"] = team.topology()["settings"]
+        topology["settings"]["collector_origins"].append(f"https://play.{DOMAIN}")
         topology["groups"]["collector"]["roles"].append("agent")
     assert "Configure the agent" in team.run_github_job("plan")
     assert re.search(r"sent to https://\S+ was read back from HBase", team.run_github_job("apply"))
@@ -120,6 +121,7 @@ def test_the_generated_pipeline_applies_the_last_key_and_a_further_role(team: Te
     assert "no changes" in planned and "still lacks" not in planned
 
 
+@pytest.mark.gate
 def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     run_job(team, "store-1", "backup")
     *checks, restore, ready = (
@@ -150,15 +152,22 @@ def test_the_timer_sends_a_go_through_the_public_name(team: Team) -> None:
     assert team.channels.got["heartbeat"] and team.channels.refused == []
 
 
-def test_a_new_member_equals_the_changed_one(team: Team) -> None:
+@pytest.mark.gate
+def test_a_second_collector_configures_itself(team: Team) -> None:
     [old] = team.aws.members()
     team.first.run(team.line("scale collector 3").replace("3", "2"))
-    [new] = team.aws.members().keys() - {old}
-    assert team.aws.shell(new, "cat /etc/agent.conf").strip() == "studio = 7"
+    assert len(team.aws.members().keys() - {old}) == 1
+
+
+def test_the_new_member_equals_the_changed_one(team: Team) -> None:
+    assert [team.aws.shell(member, "cat /etc/agent.conf").strip() for member in team.aws.members()] == [
+        "studio = 7"
+    ] * 2
     checks = team.first.json(f"primetime show ready {SHOW} --no-trial")["checks"]  # with drift and launch
     assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert", "web", "app"]
 
 
+@pytest.mark.gate
 def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
     team.first.run(OPEN)
     team.vote(100)
@@ -268,6 +277,7 @@ def test_the_cluster_wakes_at_new_addresses_with_every_id(team: Team) -> None:
     assert {silence["status"]["state"] for silence in json.loads(silences)} == {"expired"}
 
 
+@pytest.mark.gate
 def test_down_needs_the_protection_lifted_and_leaves_only_the_backups(team: Team) -> None:
     down = team.line("down")
     assert "has protect_data" in team.first.run(down, code=1)
@@ -279,4 +289,8 @@ def test_down_needs_the_protection_lifted_and_leaves_only_the_backups(team: Team
     assert "0 resources left, 0.00/h" in team.first.run(f"{down} --purge")  # of the secrets that the team has set
     wait_for(lambda: not team.aws.hosts, "all hosts have ended", CLUSTER_S)
     team.first.run("primetime backup check")
-    assert (team.untyped, team.aws.authority.refused) == ([], [])
+    assert team.aws.authority.refused == []
+
+
+def test_every_command_of_the_pages_was_typed(team: Team) -> None:
+    assert team.untyped == []

@@ -164,7 +164,6 @@ def by_spool(report: dict[str, Any]) -> dict[str, int]:
     return stored
 
 
-@pytest.mark.gate
 def test_from_one_to_three_and_back_nothing_is_missing(served: tuple[Cluster, Balancer]) -> None:
     cluster, before = served
     with Phones(before.way_in, runs(cluster.topology)) as phones:
@@ -186,7 +185,6 @@ def test_from_one_to_three_and_back_nothing_is_missing(served: tuple[Cluster, Ba
     cluster.wait_until(lambda: len(cluster.spools()) == 1, lambda: f"volumes of who went: {cluster.spools()}")
 
 
-@pytest.mark.gate
 def test_nothing_is_missing_after_a_collector_dies_while_it_drains(served: tuple[Cluster, Balancer]) -> None:
     cluster, before = served
     with Phones(before.way_in, runs(cluster.topology)) as phones:

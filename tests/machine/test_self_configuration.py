@@ -105,7 +105,6 @@ def settled(cluster: Cluster) -> Iterator[None]:
     cluster.wait_until(lambda: set(cluster.members().values()) <= {SERVING}, "a member is neither in service nor gone")
 
 
-@pytest.mark.gate
 def test_only_members_that_passed_their_checks_are_in_service(cluster: Cluster) -> None:
     assert cluster.members()
     for instance, state in cluster.members().items():
@@ -114,7 +113,6 @@ def test_only_members_that_passed_their_checks_are_in_service(cluster: Cluster) 
         assert ssh(cluster.aws.hosts[instance], "systemctl is-active primetime-collector").stdout.strip() == "active"
 
 
-@pytest.mark.gate
 def test_a_member_s_spool_is_on_a_volume_that_outlives_it(cluster: Cluster) -> None:
     for each in live.machines(cluster.services, cluster.topology):
         found = ssh(cluster.aws.hosts[each.id], "findmnt -n -o SOURCE,FSTYPE /var/spool/primetime; true").stdout.split()
@@ -122,14 +120,12 @@ def test_a_member_s_spool_is_on_a_volume_that_outlives_it(cluster: Cluster) -> N
         assert not each.spool or NEW not in cluster.services.volumes.get_volume(each.spool).tags
 
 
-@pytest.mark.gate
 def test_a_machine_of_a_fixed_group_configures_itself_too(cluster: Cluster) -> None:
     cache = cluster.machine("cache-1")
     assert cluster.aws.booted[cache] == 0, cluster.log("cache", cache)
     assert ssh(cluster.aws.hosts[cache], "systemctl is-active primetime-redis").stdout.strip() == "active"
 
 
-@pytest.mark.gate
 def test_this_machine_can_find_reach_and_verify_them(cluster: Cluster) -> None:
     members = {f"collector-{instance}": instance for instance in cluster.members()}
     assert {node["name"] for node in cluster.cli.json("status")["nodes"]} == {"cache-1", *members}
@@ -139,7 +135,6 @@ def test_this_machine_can_find_reach_and_verify_them(cluster: Cluster) -> None:
     assert cluster.cli.json("verify")["failed"] == []
 
 
-@pytest.mark.gate
 def test_a_host_renews_its_dhcp_lease_through_its_firewall(cluster: Cluster) -> None:
     cache, renewals = cluster.machine("cache-1"), cluster.aws.dhcp.renewals
     before = renewals[cache]
@@ -147,14 +142,12 @@ def test_a_host_renews_its_dhcp_lease_through_its_firewall(cluster: Cluster) -> 
     cluster.wait_until(lambda: renewals[cache] >= before + 2, "the lease is not renewed")
 
 
-@pytest.mark.gate
 def test_the_daily_upgrade_does_not_run(cluster: Cluster) -> None:
     daily = "/usr/lib/apt/apt.systemd.daily install; ls /var/lib/apt/periodic /var/log/unattended-upgrades"
     written = cluster.aws.shell(cluster.machine("cache-1"), daily).split()
     assert not {"upgrade-stamp", "unattended-upgrades.log"} & set(written)
 
 
-@pytest.mark.gate
 def test_old_package_lists_are_refreshed_for_a_missing_package_only(cluster: Cluster) -> None:
     cache = cluster.machine("cache-1")
     # as in an old image: the lists name files that the mirror no longer has, and are older than the mirror's
@@ -167,7 +160,6 @@ def test_old_package_lists_are_refreshed_for_a_missing_package_only(cluster: Clu
     assert cluster.aws.shell(cache, "dpkg-query -W -f '${db:Status-Status}' nftables") == "installed"
 
 
-@pytest.mark.gate
 def test_a_further_member_configures_itself_and_serves(cluster: Cluster) -> None:
     cluster.cli.run("scale", "collector", "2")
     assert list(cluster.members().values()) == ["InService", "InService"]
@@ -175,7 +167,6 @@ def test_a_further_member_configures_itself_and_serves(cluster: Cluster) -> None
     assert [posted(address, port) for address, port in every] == [204, 204]
 
 
-@pytest.mark.gate
 def test_a_member_with_waiting_events_is_protected_and_down_refuses(cluster: Cluster) -> None:
     cluster.cli.run("scale", "collector", "2")
     for address, port in live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http"):
@@ -188,7 +179,6 @@ def test_a_member_with_waiting_events_is_protected_and_down_refuses(cluster: Clu
     assert (refused.returncode, "has spools with events that are not stored yet" in refused.stderr) == (1, True)
 
 
-@pytest.mark.gate
 def test_a_terminating_member_drains_and_waits_until_its_spool_is_empty(cluster: Cluster) -> None:
     cluster.cli.run("scale", "collector", "2")
     going, staying = cluster.serving()
@@ -221,7 +211,6 @@ def stored_at(cluster: Cluster, instance: str) -> Iterator[GatewayServer]:
         through.wait()
 
 
-@pytest.mark.gate
 def test_another_member_ships_the_spool_of_one_that_died(cluster: Cluster) -> None:
     cluster.cli.run("scale", "collector", "2")
     dying, surviving = cluster.serving()
@@ -328,7 +317,6 @@ def changes(log: str) -> int:
     return int(found[1])
 
 
-@pytest.mark.gate
 def test_members_from_a_baked_image_start_fast_and_without_its_identity(cluster: Cluster) -> None:
     with untouched(cluster) as before:
         with ThreadPoolExecutor(1) as pool:
@@ -361,7 +349,6 @@ def test_members_from_a_baked_image_start_fast_and_without_its_identity(cluster:
     terminate_newcomers(cluster, before)
 
 
-@pytest.mark.gate
 def test_a_changed_bundle_is_refused_and_the_launch_abandoned(cluster: Cluster) -> None:
     key = f"{ec2_names.BUNDLES}/{config_bundle.version(cluster.topology)}/{ec2_names.MANIFEST}"
     storage, bucket = cluster.aws.client("s3"), ec2_names.bucket(NAME, REGION, cluster.services.account)
