@@ -13,6 +13,14 @@ RECOVERY_MARGIN_S = 300.0
 factor = 1.0  # set once, by tests/support/suite/environment.py
 
 
+class TimedOut(AssertionError):
+    """A condition has not come true in time. A busy machine can cause that, so the gate repeats the file once."""
+
+
+class LostEvent(AssertionError):
+    """An acknowledged event has not arrived. That is a fault even once, so the gate never repeats the file."""
+
+
 class SlowRecovery(UserWarning):
     """The gate reports these, but does not fail for them."""
 
@@ -27,8 +35,13 @@ def sleep_of_this_test(replacement: Callable[[float], object]) -> Callable[[floa
     return lambda seconds: (sleep if threading.current_thread() in others else replacement)(seconds)
 
 
-def wait_for[T](condition: Callable[[], T], what: str = "the condition", deadline_s: float = TIMEOUT_S) -> T:
-    """Return the first true result of `condition`. Raises AssertionError with `what` after `deadline_s`.
+def wait_for[T](
+    condition: Callable[[], T],
+    what: str = "the condition",
+    deadline_s: float = TIMEOUT_S,
+    error: type[AssertionError] = TimedOut,
+) -> T:
+    """Return the first true result of `condition`. Raises `error` with `what` after `deadline_s`.
 
     The last look starts after the deadline, because a slow one may describe the time at which it began.
     """
@@ -36,7 +49,8 @@ def wait_for[T](condition: Callable[[], T], what: str = "the condition", deadlin
     start = asked = time.monotonic()
     while not (result := condition()):
         waited_s, took_s = time.monotonic() - start, time.monotonic() - asked
-        assert asked - start < deadline_s, f"not within {deadline_s:g} s: {what}"
+        if asked - start >= deadline_s:
+            raise error(f"not within {deadline_s:g} s: {what}")
         # A costly condition, such as a command, would take the CPU from what it waits for.
         rest_s = min(took_s, waited_s / 5, MAX_REST_S)
         time.sleep(max(rest_s, min(MAX_PAUSE_S, max(FIRST_PAUSE_S, waited_s / 100))))
@@ -59,7 +73,7 @@ def wait_until_blocked(pid: int) -> None:
 def wait_for_recovery(condition: Callable[[], object], what: str, expected_s: float) -> float:
     """Return the seconds until `condition` holds. A late recovery only warns, so that the test still compares ids."""
     start = time.monotonic()
-    wait_for(condition, what, expected_s + RECOVERY_MARGIN_S)
+    wait_for(condition, what, expected_s + RECOVERY_MARGIN_S, error=AssertionError)
     if (took_s := time.monotonic() - start) > stretch(expected_s):
         warnings.warn(f"{what}: {took_s:.0f} s instead of {stretch(expected_s):.0f}", SlowRecovery, stacklevel=2)
     return took_s
