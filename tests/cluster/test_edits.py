@@ -23,7 +23,7 @@ from tests.support.hosts.edits import Document, Edit, draw, parsed, setting_edit
 from tests.support.hosts.host_states import differences, states
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -70,7 +70,7 @@ def under_traffic(cluster: Edited) -> Iterator[None]:
     with sending(cluster) as acknowledged:
         yield
         cluster.require_checks()
-    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S)
+    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
 
 
 @contextmanager

@@ -49,7 +49,7 @@ from tests.support.first_show.steps import (
 from tests.support.hbase.tools import type_tools
 from tests.support.monitoring.incidents import SILENT, has_replica, primary
 from tests.support.monitoring.on_call import Incident, handle, require_every_vote
-from tests.support.waiting import CLUSTER_S, wait_for, wait_for_recovery
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for, wait_for_recovery
 from tests.support.workstation import Workstation
 
 pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
@@ -77,7 +77,9 @@ def stored_voters(operator: Workstation) -> list[str]:
 
 def wait_until_stored(team: Team) -> None:
     voters = sorted(vote["user"] for vote in team.votes)
-    wait_for(lambda: stored_voters(team.second) == voters, "every acknowledged vote is stored", 2 * CLUSTER_S)
+    wait_for(
+        lambda: stored_voters(team.second) == voters, "every acknowledged vote is stored", 2 * CLUSTER_S, LostEvent
+    )
 
 
 def wait_until_exact(team: Team) -> None:
@@ -87,7 +89,7 @@ def wait_until_exact(team: Team) -> None:
         def is_proved(line: str = line) -> bool:
             return team.second.json(f"primetime {line}", code=None).get("verdict", {}).get("outcome") == "proved"
 
-        wait_for(is_proved, f"the verdict of {line} is proved", CLUSTER_S)
+        wait_for(is_proved, f"the verdict of {line} is proved", CLUSTER_S, LostEvent)
 
 
 def hosts_that_admit(operator: Workstation) -> list[str]:

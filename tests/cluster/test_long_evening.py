@@ -30,7 +30,7 @@ from tests.support.hosts import apt_sources
 from tests.support.hosts.complete_cluster import declare
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -122,7 +122,7 @@ def evening(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Evening]:
 def test_no_event_is_missing(evening: Evening) -> None:
     steady = len(evening.phones.acknowledged) * evening.phones.batch
     with closing(hbase_of(evening.inventory)) as hbase:
-        wait_for(lambda: not evening.phones.missing(hbase), "the phones' events are stored", CLUSTER_S)
+        wait_for(lambda: not evening.phones.missing(hbase), "the phones' events are stored", CLUSTER_S, LostEvent)
     ledger = evening.cluster.json("ledger", "--every-id", "--runs", str(BURSTS))
     print(f"{steady:,} events of phones, and {BURSTS * UPDATES:,} of bursts: {ledger['totals']}")
     assert steady and ledger["problems"] == []

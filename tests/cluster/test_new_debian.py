@@ -21,7 +21,7 @@ from tests.support.hosts.ageing_servers import EDGE, NAME, RACKS, STORE, Cluster
 from tests.support.hosts.late_hardware import LateHardware
 from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.viewers import viewer
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
 
@@ -62,7 +62,7 @@ def wait_until_stored(cluster: Cluster) -> None:
         copied = ask_warehouse(cluster, "SELECT id FROM events")
         return cluster.sent.keys() <= set(copied) and cluster.sent.items() <= stored(cluster).items()
 
-    wait_for(is_complete, "every acknowledged id is in HBase and in the warehouse", 2 * CLUSTER_S)
+    wait_for(is_complete, "every acknowledged id is in HBase and in the warehouse", 2 * CLUSTER_S, LostEvent)
 
 
 def assert_stays_out_until_converged(cluster: Cluster, node: str, reason: str) -> None:

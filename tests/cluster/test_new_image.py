@@ -11,9 +11,9 @@ from primetime.topology import load
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.gate, pytest.mark.long]
+pytestmark = pytest.mark.long
 
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/thrift", "warehouse", "redis/sentinel"]
 EDGE = ["collector", "shipper", "hbase/regionserver", "redis", "redis/sentinel"]
@@ -50,8 +50,8 @@ def test_all_hosts_move_to_debian_13_and_nothing_is_lost(tmp_path: Path) -> None
             for name in inventory.located:
                 assert "trixie" in inventory.host(name).run("cat /etc/os-release")
             assert inventory.host("store-1").run("ls /var/lib/primetime-warehouse") == "17"
-            wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S)
-            wait_for(lambda: acknowledged <= in_warehouse(), "the warehouse has every event", CLUSTER_S)
+            wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
+            wait_for(lambda: acknowledged <= in_warehouse(), "the warehouse has every event", CLUSTER_S, LostEvent)
             cluster.run("ledger")
             cluster.run("verify")
             assert (cluster.json("plan")["steps"], cluster.json("converge")["changes"]) == ([], [])

@@ -15,7 +15,7 @@ from tests.support.hosts import apt_sources
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -77,5 +77,5 @@ def test_regions_and_the_primary_move_and_no_acknowledged_event_is_lost(
         assert "active" not in cluster.ssh(SIDE, f"systemctl is-active {' '.join(window['paused'])} || true").split()
         cluster.run("maintain", SIDE, "--end")
         wait_for(regions, "its regions are back after a converge", CLUSTER_S)
-    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S)
+    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
     print(f"{len(acknowledged)} events acknowledged, 0 missing")

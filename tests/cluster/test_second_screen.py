@@ -30,7 +30,7 @@ from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.monitoring.channels import channels
 from tests.support.second_screen import Phone
 from tests.support.servers import seaweedfs
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 from tests.support.workstation import Workstation
 
 pytestmark = [
@@ -94,9 +94,11 @@ class Walk(ExitStack):
             events.append(json.dumps(event | {"data": {"poll": "final", "choice": "a"}}))
             token = sign_token(key, show.encode(), user.encode(), now_s + 3600).decode()
             self.reader.run(f"curl -fsS 'https://{steps.SITE}/events?t={token}' --json @-", given=f"[{events[-1]}]")
-        wait_for(lambda: self.events(show, None) == events, "all votes are in HBase", CLUSTER_S)
+        wait_for(lambda: self.events(show, None) == events, "all votes are in HBase", CLUSTER_S, LostEvent)
         check = f"primetime warehouse check {show}"
-        wait_for(lambda: self.reader.json(check, None).get("rows") == len(users), "all are in SQL", CLUSTER_S)
+        wait_for(
+            lambda: self.reader.json(check, None).get("rows") == len(users), "all are in SQL", CLUSTER_S, LostEvent
+        )
         return events
 
     def add_production_keys(self) -> None:
@@ -195,7 +197,7 @@ def test_forged_events_change_neither_result_nor_suggestion(walk: Walk) -> None:
         return sorted(re.findall(r"\w+/\w+/\w/\w", walk.reader.run(f'primetime warehouse sql "{query}"')))
 
     walk.type(*block_with(PAGE, "curl"))
-    wait_for(lambda: len(stored()) == 4, "all events are in the warehouse", CLUSTER_S)
+    wait_for(lambda: len(stored()) == 4, "all events are in the warehouse", CLUSTER_S, LostEvent)
     assert stored() == ["ann/vote/t/t", "ben/open/f/t", "ben/open/t/f", "ben/vote/f/t"]
     printed = walk.type(*block_with(PAGE, "poll close"))
     assert "Team Berlin (a) wins with 1 of 1" in printed and " 1 unverified" in printed

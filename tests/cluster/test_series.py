@@ -19,7 +19,7 @@ from primetime.inventory.live import live
 from primetime.storage.hbase import admin
 from primetime.topology import load
 from tests.conftest import Cli
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 FIRST = datetime.now(UTC) - timedelta(weeks=2, minutes=5)
 OLDEST, MIDDLE, ON_AIR = (f"quiz-{FIRST + timedelta(weeks=week):%Y%m%d}" for week in range(3))
@@ -129,7 +129,7 @@ def test_the_oldest_is_deleted_and_the_others_stay(cli):
 def test_dropped_tables_return_from_a_snapshot_without_a_viewer_who_was_forgotten_since(cli, inventory):
     events = cli.run("events", ON_AIR).stdout
     vote(inventory, ON_AIR, "b", 8, first_viewer=5)
-    wait_for(lambda: "u-5" in cli.run("events", ON_AIR).stdout, "the vote in HBase", CLUSTER_S)
+    wait_for(lambda: "u-5" in cli.run("events", ON_AIR).stdout, "the vote in HBase", CLUSTER_S, LostEvent)
     wait_for(lambda: not cli.json("ledger")["totals"]["open"], "a ledger that no longer changes", CLUSTER_S)
     cli.ssh("store-1", "systemctl", "start", "primetime-hbase-snapshot")
     [daily] = cli.json("snapshot", "list")["snapshots"]

@@ -10,7 +10,7 @@ from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.checkouts import LAST_RELEASE, RELEASES, checkout
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("history")]
 
@@ -71,8 +71,8 @@ def wait_until_stored(cli, acknowledged):
     def in_warehouse():
         return set(cli.run("warehouse", "sql", "--csv", "SELECT id FROM events").stdout.split())
 
-    wait_for(lambda: acknowledged <= in_hbase(), "HBase has every acknowledged event", CLUSTER_S)
-    wait_for(lambda: acknowledged <= in_warehouse(), "the warehouse has every acknowledged event", CLUSTER_S)
+    wait_for(lambda: acknowledged <= in_hbase(), "HBase has every acknowledged event", CLUSTER_S, LostEvent)
+    wait_for(lambda: acknowledged <= in_warehouse(), "the warehouse has every acknowledged event", CLUSTER_S, LostEvent)
 
 
 def archived_lines(cli):

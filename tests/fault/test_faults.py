@@ -19,7 +19,7 @@ from tests.fault.faults import Fault
 from tests.fault.matrix import ELSEWHERE, FAULTS
 from tests.support.rotation import rotating, share
 from tests.support.suite.shards import marks
-from tests.support.waiting import RECOVERY_MARGIN_S, stretch, wait_for, wait_for_recovery
+from tests.support.waiting import RECOVERY_MARGIN_S, LostEvent, stretch, wait_for, wait_for_recovery
 
 pytestmark = pytest.mark.independent
 
@@ -85,7 +85,7 @@ def test_nothing_acknowledged_is_lost(cluster: Cluster, fault: Fault) -> None:
         assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.progress[-5:]
         assert certificate.acked == certificate.sent == fault.updates
         fault.certified(certificate)
-        wait_for(lambda: not cluster.problems(), "a ledger without a problem", 60)
+        wait_for(lambda: not cluster.problems(), "a ledger without a problem", 60, LostEvent)
     results.keep(fault.name, evidence, recovered_s, certificate)
     print(f"{fault}: {evidence}; recovered after {recovered_s:.1f} s")
 

@@ -27,7 +27,7 @@ from tests.support.hosts import interruptions
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import Document
 from tests.support.hosts.steady_phones import sending
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -70,7 +70,7 @@ def require_stored(cluster: Edited, acknowledged: set[str]) -> None:
     def stored() -> set[str]:
         return {json.loads(line)["id"] for line in cluster.run("events", SHOW, check=False).stdout.splitlines()}
 
-    wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S)
+    wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
     print(f"all {len(ids)} acknowledged events are stored")
 
 
