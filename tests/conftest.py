@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -25,6 +26,7 @@ from primetime.topology import load
 pytest.register_assert_rewrite("tests.support")  # so that its failed assertions show their values
 from tests.support.aws.isolation import isolate  # noqa: E402
 from tests.support.slow_rehearsals import untimed  # noqa: E402
+from tests.support.waiting import LostEvent  # noqa: E402
 
 pytest_plugins = ["tests.support.suite.plugin", "tests.support.suite.environment"]
 
@@ -32,6 +34,8 @@ os.environ[program.NAME_VARIABLE] = "bin/primetime"  # however the suite was sta
 os.environ["PATH"] += ":/usr/sbin:/sbin"  # which Debian leaves out for ordinary users
 os.environ.setdefault("PYTHONPATH", str(REPO))  # for child processes of plain pytest, as bin/primetime sets it
 isolate()
+
+LOSS = re.compile(r'"missing": [1-9]\d*|\d[\d,]* acknowledged but missing')  # in the output of a rehearsal
 
 
 def pytest_configure() -> None:
@@ -82,12 +86,9 @@ class Cli:
         """`bin/primetime VERB -t TOPOLOGY words...`; with `check`, an unexpected exit code fails the test."""
         done = self.execute(["bin/primetime", verb, "-t", str(self.topology), *words], self.repository)
         if check and untimed(done.returncode, done.stdout):
-            from tests.support.suite.shards import LOSS  # after register_assert_rewrite
-
-            losses = " ".join(LOSS.findall(done.stdout))  # the gate looks for them, and the output's end may lack them
-            raise AssertionError(
-                f"{verb} exited {done.returncode}: {losses}\n{done.stdout[-3000:]}\n{done.stderr[-6000:]}"
-            )
+            losses = " ".join(LOSS.findall(done.stdout))  # the output's end may lack them
+            error = LostEvent if losses else AssertionError
+            raise error(f"{verb} exited {done.returncode}: {losses}\n{done.stdout[-3000:]}\n{done.stderr[-6000:]}")
         return done
 
     def json(self, verb: str, *words: str, check: bool = True) -> dict[str, Any]:

@@ -77,11 +77,12 @@ jobs:
     needs: checks
     runs-on: [self-hosted, debian]
     if: github.ref_type == 'tag'
-    timeout-minutes: 360
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0  # the tests of upgrades check out the last release
+      - run: .ci/run
       - run: .ci/run --release --junit reports
       - uses: actions/upload-artifact@v6
         if: always()

@@ -40,17 +40,16 @@ RUNNER = "tests.support.runner.command"  # only a checkout has it
 def add(parser: argparse.ArgumentParser) -> None:
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--hosts", action="store_true", help="test the demo's cluster, faults and each role (needs root)")
-    tier.add_argument("--release", action="store_true", help="run the release gate on the last commit (needs root)")
+    tier.add_argument("--release", action="store_true", help="run the release gate on a commit that has passed .ci/run")
     tier.add_argument("--all", action="store_true", help="include slow tests: every fault, every failing check")
     tier.add_argument("--aws", metavar="REGION", help="test an evening in your AWS account, which costs money")
     parser.add_argument("--shard", action="append", choices=SHARDS, help="only this part of the suite (repeatable)")
-    parser.add_argument("--resume", action="store_true", help="leave out tests that have passed for the same source")
-    parser.add_argument("--owed", action="store_true", help="with --release: only print the verdict and the owed files")
+    parser.add_argument("--resume", action="store_true", help="continue the last run of these tests, unless it passed")
     parser.add_argument(
         "--minutes", type=float, help="with --all: run the files whose last pass is oldest, for this long"
     )
     parser.add_argument("--time-factor", type=float, metavar="N", help="stretch all time limits (default: measured)")
-    parser.add_argument("--seed", default="0", help="draw other faults, edits and rows of tables; all: every row")
+    parser.add_argument("--seed", help="draw faults, edits and rows by this (default: new with --all); all: every row")
     parser.add_argument("--group", action="append", choices=GROUPS, help="only this folder of tests/ (repeatable)")
     parser.add_argument("--lint", "--checks", action="store_true", help="only run linter, formatter and type checker")
     parser.add_argument("--junit", metavar="FOLDER", help="write a JUnit report of each group to this folder")
@@ -76,8 +75,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _require_consistent(arguments: argparse.Namespace) -> None:
-    if arguments.owed and not arguments.release:
-        raise UsageError("--owed describes the release gate", hint="add --release")
+    if arguments.resume and arguments.release:
+        raise UsageError("the release gate is one run, so it cannot be resumed", hint="leave out --resume")
     if arguments.minutes is not None and not (arguments.all and arguments.minutes > 0):
         raise UsageError("--minutes needs --all, and a time above 0", hint="write --all --minutes 60")
     if arguments.time_factor is not None and not 1 <= arguments.time_factor <= MAX_FACTOR:

@@ -1,4 +1,4 @@
-"""Draws cases from long lists: the same ones in each run, unless `--seed` asks for others."""
+"""Draws cases from long lists: the same ones for the same seed."""
 
 import random
 from collections.abc import Collection, Sequence

@@ -194,9 +194,6 @@ SCENARIOS = {
             "Its disk may be full."
         },
     ),
-}
-IN_THE_GATE = frozenset(SCENARIOS)
-SCENARIOS |= {
     "a stranger's votes while viewers only change theirs": Scenario({POLL: ENDS, votes("choice"): FLOOD}),
     "a stranger's requests beside a poll that has died down": Scenario(INVALID | NO_GAIN),
     "a few tokens have expired in a break": Scenario(BREAK | {EXPIRED: BEGINS, requests(401): BEGINS}),

@@ -1,7 +1,6 @@
 """The work of `primetime test`: runs pytest in parallel lanes, or the linter and the type checker."""
 
 import argparse
-import json
 import os
 import secrets
 import subprocess
@@ -19,7 +18,6 @@ from primetime.core import file_lock, subprocesses
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
-from primetime.core.verdict import Outcome
 from primetime.providers import doctor
 from primetime.providers.doctor import host, prerequisites
 from primetime.topology import load
@@ -28,12 +26,12 @@ from tests.support.runner import (
     suite_hosts,
     suite_programs,
     suite_record,
-    suite_source,
     suite_speed,
     suite_verdict,
 )
 from tests.support.runner.selection import (
     LOCAL,
+    describe_selection,
     group_folder,
     is_whole,
     left_out,
@@ -51,7 +49,7 @@ LINTERS = (
     ("code for hosts", ["tests.support.lint"]),
 )
 TESTS_FAILED, NOTHING_CHOSEN = 1, 5  # pytest's exit codes
-OWED_SHOWN = 10
+USUAL_SEED = "0"
 AT_WORK = Path("/run/lock/primetime-test")  # one suite at a time, since each cleans up after others
 LESS_URGENT = ("nice", "-n", "5")  # than the tests on hosts, which are the longest
 # A process and mount namespace that ends with this process, so that nothing that a test starts can outlive it.
@@ -64,26 +62,16 @@ ALONE = (
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.lint:
-        return _lint(_new_record(arguments), console)
+        return _lint(console)
     if arguments.release and not gate_clone.is_clone(REPO):
         return gate_clone.run_in_clone(REPO, arguments, console)
-    if arguments.owed:
-        return int(_print_verdict(arguments, _new_record(arguments), console) is not Outcome.PROVED)
     needs_hosts = not {*selected_groups(arguments)} <= {*LOCAL}
     with _machine_for_hosts(arguments, console) if needs_hosts else nullcontext():
         if not needs_hosts and selected_shards(arguments) != ["quick"] and "wire" in selected_groups(arguments):
             _try_to_install(arguments, console)
-        return (_lint(_new_record(arguments), console) if _owes_lint(arguments) else 0) or _suite(arguments, console)
-
-
-def _new_record(arguments: argparse.Namespace) -> Path:
-    return suite_record.new_run(suite_source.read_source(REPO), arguments.seed)
-
-
-def _owes_lint(arguments: argparse.Namespace) -> bool:
-    if arguments.release and not arguments.pytest:
-        return suite_record.LINT not in suite_record.read_evidence(_new_record(arguments)).passed
-    return arguments.all and is_whole(arguments)
+        if arguments.all and is_whole(arguments) and _lint(console):
+            return 1
+        return _suite(arguments, console)
 
 
 @contextmanager
@@ -133,24 +121,47 @@ def _fetch(console: Console) -> None:
 def _suite(arguments: argparse.Namespace, console: Console) -> int:
     if selected_groups(arguments) != ["unit"]:
         _fetch(console)
-    record, factor = _new_record(arguments), arguments.time_factor or suite_speed.measure_time_factor()
-    console.print(f"source {record.parent.name}, seed {arguments.seed}, time factor {factor:g}, results in {record}")
-    options = [*_options(arguments), f"--record={record}", f"--time-factor={factor}"]
-    began, is_refused = time.monotonic(), False
+    selection = describe_selection(arguments)
+    unfinished = suite_record.find_unfinished(selection) if arguments.resume else None
+    seed = _choose_seed(arguments, unfinished)
+    record = suite_record.new_run(selection, seed)
+    factor = arguments.time_factor or suite_speed.measure_time_factor()
+    console.print(f"seed {seed}, time factor {factor:g}, results in {record}")
+    options = [*_options(arguments), f"--seed={seed}", f"--record={record}", f"--time-factor={factor}"]
+    options += [f"--resume={unfinished}"] if unfinished else []
     try:
-        codes = _run_selection(arguments, options) or _run_lanes(arguments, options, selected_groups(arguments))
         if arguments.release:
-            codes = _repeat_failures(arguments, options, record, codes)
-            console.print(f"the tests took {(time.monotonic() - began) / 60:.0f} min")
-            verdict = _print_verdict(arguments, record, console)
-            is_refused = verdict is not Outcome.PROVED and is_whole(arguments)
+            return _run_gate(arguments, options, record, console)
+        return _print_totals(arguments, record, _run_tests(arguments, options), console)
     except KeyboardInterrupt:
-        return console.fail("interrupted", "add --resume to continue", 130)
-    if (arguments.release or arguments.resume) and (evidence := suite_record.read_evidence(record)).critical:
-        is_refused = True
-        if not arguments.release:
-            console.print("\n".join(suite_verdict.describe_critical(evidence)))
-    return max(_print_totals(arguments, record, codes, console), int(is_refused))
+        return console.fail("interrupted", "" if arguments.release else "add --resume to continue", 130)
+
+
+def _choose_seed(arguments: argparse.Namespace, unfinished: Path | None) -> str:
+    """Only the slow tier draws new cases, so that the result of a merge or a release does not depend on luck."""
+    if unfinished:
+        return suite_record.read_seed(unfinished)
+    return arguments.seed or (str(secrets.randbelow(1_000_000)) if arguments.all else USUAL_SEED)
+
+
+def _run_tests(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
+    return _run_selection(arguments, options) or _run_lanes(arguments, options, selected_groups(arguments))
+
+
+def _run_gate(arguments: argparse.Namespace, options: list[str], record: Path, console: Console) -> int:
+    """Run the tests, and then each failed file once more, unless its failure is critical."""
+    began = time.monotonic()
+    codes = _run_tests(arguments, options)
+    repeated = suite_record.list_files(record, "failed") - suite_record.list_files(record, suite_record.CRITICAL)
+    if repeated:
+        codes = {names: code for names, code in codes.items() if code != TESTS_FAILED}
+        codes["the repetition"] = _run_single_lane([*options, *_report(arguments, "repeated"), *sorted(repeated)])
+    for line in suite_verdict.list_findings(record, repeated):
+        console.print(line)
+    exit_code = _print_totals(arguments, record, codes, console)
+    if is_whole(arguments):
+        console.print(suite_verdict.describe_verdict(record, exit_code, (time.monotonic() - began) / 60))
+    return exit_code
 
 
 def _print_totals(arguments: argparse.Namespace, record: Path, codes: dict[str, int], console: Console) -> int:
@@ -160,17 +171,17 @@ def _print_totals(arguments: argparse.Namespace, record: Path, codes: dict[str, 
     for names, code in failures.items():  # repeated at the end, where it is not lost in the output of other groups
         console.print_error(f"primetime: tests failed in {names}: see above (pytest exit code {code})")
     if arguments.release:
-        console.print("left out: extended tests (test --all)")
+        console.print("left out: the tests of .ci/run, and the other slow tests (test --all)")
     elif arguments.minutes:
         console.print("left out: any files that did not fit into the time")
     else:
         console.print(left_out(selected_shards(arguments), arguments.all))
     if totals["passed earlier"]:
-        console.print(f"not repeated: {totals['passed earlier']} that had passed for this source")
+        console.print(f"not repeated: {totals['passed earlier']} that had passed before --resume")
     if totals["pending"]:
-        console.print(f"not reached: {totals['pending']}; continue with --resume")
+        console.print(f"not reached: {totals['pending']}" + ("" if arguments.release else "; continue with --resume"))
     if has_skipped := selects_slow_tests(arguments) and totals["skipped"]:
-        console.print_error("primetime: skipped tests have not passed: repeat them with --resume")
+        console.print_error("primetime: skipped tests have not passed")
     console.print(f"{totals['passed']} passed, {totals['failed']} failed, {totals['skipped']} skipped")
     if not totals and (pytest_arguments(arguments) or selects_slow_tests(arguments)):
         return max(codes.values())
@@ -189,38 +200,13 @@ def _run_selection(arguments: argparse.Namespace, options: list[str]) -> dict[st
     return {"the selection": _run_single_lane([*options, *words])} if words else {}
 
 
-def _repeat_failures(
-    arguments: argparse.Namespace, options: list[str], record: Path, codes: dict[str, int]
-) -> dict[str, int]:
-    """Run each failed file once more, unless its failure is critical. Returns the exit codes that still count."""
-    if files := suite_record.list_files(record, "failed") - suite_record.list_files(record, suite_record.CRITICAL):
-        codes = {names: code for names, code in codes.items() if code != TESTS_FAILED}
-        codes["the repetition"] = _run_single_lane([*options, *_report(arguments, "repeated"), *sorted(files)])
-    return codes
-
-
-def _print_verdict(arguments: argparse.Namespace, record: Path, console: Console) -> Outcome:
-    listing = record.with_suffix(".gate")
-    words = ["--release", f"--seed={arguments.seed}", "--collect-only", "-qq", f"--list-to={listing}"]
-    if (collection := _pytest(words, output=subprocess.PIPE)).returncode:
-        console.print(f"{collection.stdout}the release gate is not proved: its tests cannot be listed")
-        return Outcome.NOT_PROVED
-    evidence, tests = suite_record.read_evidence(record), json.loads(listing.read_text())
-    verdict, lines = suite_verdict.judge_gate(evidence, tests, None if arguments.owed else OWED_SHOWN)
-    console.print("\n".join(lines))
-    return verdict
-
-
-def _lint(record: Path, console: Console) -> int:
-    suite_record.note_read(record, suite_record.LINT, suite_record.EVERYTHING)
+def _lint(console: Console) -> int:
     for name, command in LINTERS:
         console.progress(name)
         done = subprocess.run([sys.executable, "-m", *command], cwd=REPO)
         if done.returncode:
             console.print_error(f"primetime: {name} failed: see above")
-            suite_record.append(record, [suite_record.LINT], "failed")
             return 1
-    suite_record.append(record, [suite_record.LINT], "passed")
     return 0
 
 
@@ -281,13 +267,12 @@ def _lanes(wanted: Sequence[str]) -> dict[str, list[str]]:
 
 
 def _options(arguments: argparse.Namespace) -> list[str]:
-    options = [f"--seed={arguments.seed}", *(f"--shard={shard}" for shard in selected_shards(arguments))]
+    options = [f"--shard={shard}" for shard in selected_shards(arguments)]
     options += ["--all"] if arguments.all else []
     options += ["--release"] if arguments.release else []
     options += (
         ["--require-capabilities"] if selects_slow_tests(arguments) or "hosts" in selected_shards(arguments) else []
     )
-    options += ["--resume"] if arguments.resume or (arguments.release and not pytest_arguments(arguments)) else []
     options += [f"--minutes={arguments.minutes}"] if arguments.minutes else []
     if arguments.random is not None:
         # the tests of a module share hosts, so they stay together

@@ -17,6 +17,12 @@ def is_whole(arguments: argparse.Namespace) -> bool:
     return not (arguments.shard or arguments.group or arguments.pytest or arguments.minutes)
 
 
+def describe_selection(arguments: argparse.Namespace) -> str:
+    """A text that is equal for two runs of the same tests in the same checkout."""
+    tier = [arguments.all, arguments.release, arguments.seed]
+    return repr([REPO, tier, selected_shards(arguments), selected_groups(arguments), pytest_arguments(arguments)])
+
+
 def selects_slow_tests(arguments: argparse.Namespace) -> bool:
     return bool(arguments.all or arguments.release)
 

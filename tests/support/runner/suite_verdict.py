@@ -1,39 +1,29 @@
-"""The verdict of the release gate, from all valid results."""
+"""The lines with which a run of the release gate ends."""
 
-from collections.abc import Collection, Iterable
+from pathlib import Path
 
 from primetime.core.plurals import plural
-from primetime.core.verdict import Outcome
-from tests.support.runner.suite_record import LINT, Evidence, file_of
+from tests.support.runner import suite_record
 
 
-def judge_gate(evidence: Evidence, tests: Collection[str], most_owed: int | None = None) -> tuple[Outcome, list[str]]:
-    """The verdict for a gate of these tests, and the lines that explain it. Names at most `most_owed` owed files."""
-    unproved = {*tests, LINT} - evidence.passed
-    critical = _files(evidence.critical)
-    failed = _files(unproved & evidence.failed) - critical
-    owed = _files(unproved) - failed - critical
-    unstable = _files(evidence.failed & evidence.passed) - failed - critical
-    lines = [f"owed: {file}" for file in sorted(owed)[:most_owed]]
-    if more := len(owed) - len(lines):
-        lines.append(f"owed: {more} more, which `test --release --owed` lists")
-    lines += [f"slow recovery: {text}" for text in evidence.slow]
-    lines += [f"unstable: {file}" for file in sorted(unstable)]
-    lines += [f"failed: {file}" for file in sorted(failed)]
-    lines += describe_critical(evidence)
-    if failed or critical:
-        return Outcome.FAILED, [*lines, f"the release gate has failed in {plural(len(failed | critical), 'file')}"]
-    if owed:
-        return Outcome.NOT_PROVED, [*lines, f"the release gate is not proved: it owes {plural(len(owed), 'result')}"]
-    return Outcome.PROVED, [*lines, f"the release gate has passed, with {plural(len(tests), 'test')} and the linter"]
-
-
-def describe_critical(evidence: Evidence) -> list[str]:
+def list_findings(run: Path, repeated: set[str]) -> list[str]:
+    """A line for each file or recovery that needs a look. `repeated` are the files that had a second try."""
+    critical = suite_record.list_files(run, suite_record.CRITICAL)
+    failed = suite_record.list_files(run, "failed") - critical
     return [
-        f"stays failed, since it guards against loss, deletion or access: {test} (see {report})"
-        for test, report in sorted(evidence.critical.items())
+        *(f"slow recovery: {text}" for text in suite_record.list_slow_recoveries(run)),
+        *(f"unstable: {file}" for file in sorted(repeated - failed - critical)),
+        *(f"failed twice: {file}" for file in sorted(failed)),
+        *(f"failed critically: {file}" for file in sorted(critical)),
     ]
 
 
-def _files(tests: Iterable[str]) -> set[str]:
-    return set(map(file_of, tests))
+def describe_verdict(run: Path, exit_code: int, minutes: float) -> str:
+    """The verdict of a whole gate."""
+    if failed := suite_record.list_files(run, "failed", suite_record.CRITICAL):
+        return f"the release gate has failed in {plural(len(failed), 'file')}: see {run.with_suffix('.txt')}"
+    if exit_code:
+        return "the release gate is not proved, because not all of its tests have run"
+    return (
+        f"the release gate has passed, with {plural(suite_record.totals(run)['passed'], 'test')} in {minutes:.0f} min"
+    )

@@ -9,9 +9,9 @@ import pytest
 
 from primetime.core.paths import REPO
 from tests.support.runner import suite_record
-from tests.support.runner.suite_source import DURATIONS
 from tests.support.suite import shards
 
+DURATIONS = "tests/durations.json"
 UNMEASURED_S = {"quick": 0, "merge": 0, "gate": 300, "extended": 300}
 
 

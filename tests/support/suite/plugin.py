@@ -1,7 +1,6 @@
 """The pytest side of `bin/primetime test`: selects shards, checks capabilities, records results and resumes."""
 
 import gc
-import json
 import warnings
 from collections import defaultdict
 from collections.abc import Generator
@@ -13,9 +12,8 @@ from primetime.cli.test import SHARDS
 from tests.support import rotation, waiting
 from tests.support.runner import suite_record
 from tests.support.runner.selection import left_out
-from tests.support.suite import capabilities, durations, shards, sharing
+from tests.support.suite import capabilities, critical, durations, shards, sharing
 from tests.support.suite.oldest_first import OldestFirst
-from tests.support.suite.reads import ReadRecorder
 
 # Time limits of one test, which the time factor stretches.
 LONG_S = 5400  # if it is marked as long
@@ -26,9 +24,7 @@ FAILED_STEP = pytest.StashKey[str]()
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--all", "--everything", action="store_true", help="also the tests marked as long")
-    parser.addoption(
-        "--release", "--gate", action="store_true", help="only the tests of .ci/run and those marked as gate"
-    )
+    parser.addoption("--release", action="store_true", help="only the long tests that are marked as gate")
     parser.addoption(
         "--shard",
         action="append",
@@ -38,8 +34,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--seed", default=rotation.seed, help="draw other random cases")
     parser.addoption("--require-capabilities", action="store_true", help="fail where a missing one would skip")
     parser.addoption("--record", type=Path, help="append each result to this file")
-    parser.addoption("--resume", action="store_true", help="leave out what passed in the files beside --record")
-    parser.addoption("--list-to", type=Path, help="write the ids of the selected tests to this file")
+    parser.addoption("--resume", type=Path, help="with --record: leave out what has passed in this record")
     parser.addoption("--minutes", type=float, help="with --record: run the files whose last pass is oldest")
     parser.addoption("--claims", type=Path, help="share the tests with the other processes that have this folder")
     parser.addoption("--hidden", action="store_true", help="with --claims: leave the first tests to another process")
@@ -52,7 +47,6 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.shard = ["quick"]
     if config.option.record:
         config.pluginmanager.register(Recorder(config))
-        config.pluginmanager.register(ReadRecorder(config))
     if config.option.minutes:
         config.pluginmanager.register(OldestFirst())
     if config.option.claims:
@@ -75,7 +69,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         shard = shards.shard(_file(item), marks)
         if config.option.release:
             item.add_marker(pytest.mark.timeout(waiting.stretch(GATE_S)))
-            is_in_tier = shards.tier(_file(item), marks) != "extended"
+            is_in_tier = shards.tier(_file(item), marks) == "gate"
         elif "long" in marks:
             item.add_marker(pytest.mark.timeout(waiting.stretch(LONG_S)))
             is_in_tier = config.option.all
@@ -88,11 +82,6 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         files = sorted(durations.by_file(items).values(), key=durations.expected_s, reverse=True)
         items[:] = [item for file in files for item in file]  # so that all of xdist's workers end together
     gc.freeze()  # so that no collection searches the imported modules again
-
-
-def pytest_collection_finish(session: pytest.Session) -> None:
-    if path := session.config.option.list_to:
-        path.write_text(json.dumps([item.nodeid for item in session.items]))
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -111,6 +100,7 @@ def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
+    report.is_critical = bool(report.failed and call.excinfo and critical.is_critical(call.excinfo.value, call.when))
     if report.failed and call.excinfo and (program := capabilities.missing_program(call.excinfo.value)):
         report.outcome, report.longrepr = "skipped", (str(item.path), 1, f"{capabilities.LACKS}the program {program}")
     reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else ""
@@ -142,7 +132,7 @@ class Recorder:
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
         """A file is repeated as a whole, since its tests may build on each other, unless they are `independent`."""
-        passed = suite_record.read_evidence(self.run, only_earlier=True).passed if config.option.resume else set()
+        passed = suite_record.list_tests(config.option.resume, *suite_record.PASSED) if config.option.resume else set()
         unfinished = {item.path for item in items if item.nodeid not in passed}
         done = {
             item
@@ -158,9 +148,9 @@ class Recorder:
         if not report.passed:
             suite_record.append(self.run, [report.nodeid], report.outcome)
 
-    def pytest_warning_recorded(self, warning_message: warnings.WarningMessage, nodeid: str) -> None:
+    def pytest_warning_recorded(self, warning_message: warnings.WarningMessage) -> None:
         if warning_message.category is waiting.SlowRecovery and not self.worker:
-            suite_record.note_slow_recovery(self.run, nodeid, str(warning_message.message))
+            suite_record.note_slow_recovery(self.run, str(warning_message.message))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if self.worker:
@@ -174,20 +164,11 @@ class Recorder:
                 failures.write(f"FAILED {report.nodeid}\n{report.longreprtext}\n{report.capstdout}{report.capstderr}\n")
         if report.failed or report.when == "teardown":
             outcome = min((phase.outcome for phase in reports), key=["failed", "skipped", "passed"].index)
-            if self._is_critical(reports):
-                outcome = "failed critically"
+            # The report of a crashed worker has no such attribute.
+            if any(phase.failed and getattr(phase, "is_critical", True) for phase in reports):
+                outcome = suite_record.CRITICAL
             if outcome != "passed" or any(phase.when == "call" for phase in reports):
                 suite_record.append(self.run, [report.nodeid], outcome, sum(phase.duration for phase in reports))
-
-    def _is_critical(self, reports: list[pytest.TestReport]) -> bool:
-        """A cluster that cannot be created has lost nothing, so a fixture's failure counts only if it names a loss."""
-        return any(
-            shards.LOSS.search(phase.longreprtext) for phase in reports if phase.failed and phase.when != "call"
-        ) or any(
-            shards.matches(phase.fspath, shards.CRITICAL) and not phase.longreprtext.startswith(capabilities.LACKS)
-            for phase in reports
-            if phase.failed and phase.when == "call"
-        )
 
 
 def _file(item: pytest.Item) -> str:

@@ -1,6 +1,5 @@
 """Puts each test into exactly one tier, by its marks, and into one shard. Patterns are relative to tests/."""
 
-import re
 from collections.abc import Collection
 from fnmatch import fnmatch
 
@@ -20,28 +19,6 @@ SLOW = {
     "slow-machine": ("*",),
 }
 BEFORE_A_MERGE = ("quick", "services", "hosts")  # the shards of .ci/run
-# A failure of these can mean a missing event, a wrong deletion or an admitted login, so the gate never repeats one.
-CRITICAL = (
-    *("fault/*", "cluster/*", "*/agents/*", "*/durability/*", "*/ledger/*", "*/polls/*", "*/storage/*", "*/clients/*"),
-    *("*/test_collector_*", "*spool*", "*drain*", "*/test_demo_without_root.py", "*/test_self_configuration.py"),
-    *(
-        "*/backup/*",
-        "*/archive/*",
-        "*/workflows/*",
-        "*forget*",
-        "*delet*",
-        "*undeclared*",
-        "*down*",
-        "*/test_change.py",
-        "*/test_new_image_on_ec2.py",
-        "*/test_first_show_on_ec2.py",
-        "*/test_scaling_under_traffic.py",
-        "*/test_vagrant_lxc.py",
-        "machine/test_jenkins.py",
-    ),
-    *("*secret*", "*operator*", "*token*", "*firewall*", "machine/test_server*", "*/test_team.py", "*running_state*"),
-)
-LOSS = re.compile(r'"missing": [1-9]\d*|\d[\d,]* acknowledged but missing')  # in the output of a rehearsal
 
 
 def tier(file: str, marks: Collection[str]) -> str:

@@ -27,7 +27,7 @@ HOOKS = yaml.safe_load((REPO / ".pre-commit-config.yaml").read_text())["repos"]
 def commands(job: str) -> list[str]:
     """The calls of this repository's programs."""
     text = "\n".join(step["run"] for step in WORKFLOW_JOBS[job]["steps"] if "run" in step)
-    return re.findall(r"(?:\.ci/run|bin/primetime) .*", text)
+    return re.findall(r"(?:\.ci/run|bin/primetime)\b.*", text)
 
 
 def test_the_workflow_has_a_stage_for_every_shard_that_a_merge_needs() -> None:
@@ -36,7 +36,7 @@ def test_the_workflow_has_a_stage_for_every_shard_that_a_merge_needs() -> None:
 
 def test_a_tag_runs_the_release_gate() -> None:
     assert WORKFLOW[True]["push"]["tags"] and WORKFLOW_JOBS["release"]["if"] == "github.ref_type == 'tag'"
-    assert commands("release") == [".ci/run --release --junit reports"]
+    assert commands("release") == [".ci/run", ".ci/run --release --junit reports"]
 
 
 def test_a_tag_that_passes_the_gate_gets_boxes_of_every_release(tmp_path: Path) -> None:

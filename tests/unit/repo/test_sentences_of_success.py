@@ -37,8 +37,8 @@ def test_every_command_with_a_verdict_has_a_row():
 
 @pytest.mark.long
 @pytest.mark.gate
-def test_the_release_gate_runs_every_listed_test():
+def test_ci_or_the_release_gate_runs_every_listed_test():
     listed = {row[3] for row in ROWS}
-    words = [sys.executable, "-m", "pytest", "--release", "--collect-only", "-q", *listed]
-    collected = subprocess.check_output(words, cwd=REPO, text=True).splitlines()
-    assert listed - {line.partition("[")[0] for line in collected} == set()
+    words = [sys.executable, "-m", "pytest", "--collect-only", "-q", *listed]
+    collected = "".join(subprocess.check_output([*words, *tier], cwd=REPO, text=True) for tier in ([], ["--release"]))
+    assert listed - {line.partition("[")[0] for line in collected.splitlines()} == set()

@@ -6,7 +6,7 @@ from primetime.core.paths import REPO
 from tests.support.suite import durations, shards
 
 LOCAL_PROCESSES, HOST_PROCESSES = 4, 2  # on two cores
-QUICK_MIN, MERGE_MIN, GATE_MIN = 4, 37, 150
+QUICK_MIN, MERGE_MIN, GATE_MIN = 4, 37, 60
 
 
 def minutes(*tiers):
@@ -31,7 +31,7 @@ def test_the_steps_before_a_merge_fit_their_minutes_one_after_the_other():
 
 
 def test_the_parts_of_the_gate_fit_their_minutes_beside_each_other():
-    assert max(minutes("quick", "merge", "gate")) <= GATE_MIN
+    assert max(minutes("gate")) <= GATE_MIN
 
 
 def test_each_duration_is_of_an_existing_file():

@@ -9,14 +9,17 @@ import pytest
 
 from primetime.cli import _parser
 from primetime.cli import test as command_line
+from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
 from primetime.providers.doctor import prerequisites
 from tests.support.runner import command as suite
-from tests.support.runner import selection, suite_programs, suite_record, suite_source
+from tests.support.runner import selection, suite_programs, suite_record, suite_verdict
 from tests.support.suite import shards, sharing
 
 pytestmark = pytest.mark.costly
+
+COMMIT = "git -c user.name=a -c user.email=a@example.org commit -qm a --allow-empty"
 
 
 def parse(line):
@@ -32,8 +35,6 @@ def run(tmp_path, monkeypatch, capfd):
     shutil.copy(REPO / "pyproject.toml", repository)
     monkeypatch.setattr(suite, "REPO", repository)
     monkeypatch.setattr(selection, "REPO", repository)
-    monkeypatch.setattr(suite, "LINTERS", [("syntax", ["compileall", "-q", "tests"])])
-    (repository / ".gitignore").write_text("ran*")
     monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path / "cache"))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv(
@@ -95,7 +96,7 @@ def test_a_failure_can_be_read_before_the_run_ends(run, tmp_path):
     assert "ValueError: the cause" in failures.read_text()
 
 
-def test_resume_repeats_unfinished_files_of_the_same_source(run, monkeypatch):
+def test_resume_repeats_unfinished_files_also_after_a_fix(run, monkeypatch):
     text = """
 def test_a(): pass
 @pytest.mark.independent
@@ -103,40 +104,47 @@ def test_b(): pass
 def test_c(): os.environ.get('SURVIVE') or os._exit(0)"""
     assert run("--all", test_a="def test_a(): pass", test_b=text) == (1, "3 passed, 0 failed, 0 skipped")
     monkeypatch.setenv("SURVIVE", "1")
-    assert run("--all --resume") == (0, "2 passed, 0 failed, 0 skipped")
-    assert run("--all --resume") == (0, "0 passed, 0 failed, 0 skipped")
-    assert run("--all --resume", test_a="def test_a(): assert 1") == (0, "1 passed, 0 failed, 0 skipped")
-    assert run("--all --resume", shared_code="") == (0, "4 passed, 0 failed, 0 skipped")
+    assert run("--all --resume", shared_code="") == (0, "2 passed, 0 failed, 0 skipped")
+    assert "not repeated: 2 " in run.output
+
+
+def test_resume_begins_again_after_a_finished_run(run):
+    assert run("--all", test_a="def test_a(): pass")[0] == 0
+    assert run("--all --resume", test_a="def test_a(): assert 0") == (1, "0 passed, 1 failed, 0 skipped")
+
+
+def test_resume_takes_no_results_from_other_options(run):
+    assert run(test_a="def test_a(): pass", test_b="def test_b(): assert 0")[0] == 1
+    assert run("--all --resume") == (1, "1 passed, 1 failed, 0 skipped")
+
+
+def test_the_slow_tier_draws_and_prints_a_new_seed_which_resume_keeps(run):
+    text = "from tests.support import rotation\ndef test_a(): assert not f'drawn by {rotation.seed}'"
+
+    def seed(options):
+        run(options, test_a=text)
+        printed = run.output.split(",")[0].removeprefix("seed ")
+        assert f"drawn by {printed}'" in run.output
+        return printed
+
+    first, second = seed("--all"), seed("--all")
+    assert first != second
+    assert [seed("--all --resume"), seed("--all --seed 5"), seed("")] == [second, "5", "0"]
 
 
 def test_all_fails_if_a_test_is_skipped(run):
     assert run("--all", test_a="def test_a(): pytest.skip()")[0] == 1
 
 
-def test_an_edit_during_a_run_keeps_its_results(run):
-    assert run("--all", test_a="def test_a(): open('new.py', 'w').close()")[0] == 0
-    (suite.REPO / "new.py").unlink()
-    assert run("--all --resume") == (0, "0 passed, 0 failed, 0 skipped")
-
-
-FAILS_ONCE = "def test_a(): assert os.path.exists('ran') or os.mkdir('ran')"
-
-
-@pytest.mark.parametrize(
-    ("files", "code", "line"),
-    [
-        ({"test_a": FAILS_ONCE}, 0, "unstable: tests/unit/test_a.py"),
-        ({"test_a": "def test_a(): assert 0"}, 1, "failed: tests/unit/test_a.py"),
-        ({"test_forget": FAILS_ONCE}, 1, "loss, deletion or access: tests/unit/test_forget.py"),
-    ],
-)
-def test_the_gate_adds_marked_tests_and_repeats_a_failed_file_unless_it_is_critical(
-    run, monkeypatch, files, code, line
-):
-    monkeypatch.setenv("PRIMETIME_GATE_CLONE", str(suite.REPO))
-    slow = "pytestmark = pytest.mark.long\ndef test_a(): assert 0\n@pytest.mark.gate\ndef test_b(): pass"
-    assert run("--release", test_slow=slow, **files) == (code, f"{2 - code} passed, {code} failed, 0 skipped")
-    assert line in run.output
+IN_THE_GATE = """from tests.support.waiting import *
+pytestmark = [pytest.mark.long, pytest.mark.gate]
+def is_second_try(): return os.path.exists('ran') or os.mkdir('ran')
+"""
+IN_A_FIXTURE = "@pytest.fixture\ndef demo(): %s\ndef test_a(demo): pass"
+IN_A_CLEAN_UP = """def test_a():
+    if is_second_try(): return
+    try: raise LostEvent
+    finally: raise TimedOut"""
 
 
 @pytest.fixture
@@ -145,57 +153,59 @@ def gate(run, monkeypatch):
     return run
 
 
-@pytest.mark.parametrize("missing", [0, 1])
-def test_a_failed_fixture_is_repeated_unless_it_has_lost_an_event(gate, missing):
-    text = f"""
-@pytest.fixture
-def demo():
-    if not os.path.exists('ran'): os.mkdir('ran'); raise AssertionError('"missing": %d' % {missing})
-def test_a(demo): pass"""
-    assert gate("--release", test_a=text)[0] == missing
-
-
-def test_no_repetition_forgives_a_loss(gate):
-    assert gate(test_spool=FAILS_ONCE)[0] == 1
-    assert gate("--resume", test_other="") == (1, "1 passed, 0 failed, 0 skipped")
-    assert gate("--release --seed 1") == (1, "1 passed, 0 failed, 0 skipped")
-    for other in range(suite_record.KEPT_SOURCES + 1):
-        suite_record.new_run(suite_source.Source(str(other), {}), "0")
-    assert gate("--release --owed") == (1, "the release gate has failed in 1 file")
-
-
-def test_the_verdict_counts_earlier_runs_and_owes_the_readers_of_a_changed_page(gate):
-    (page := suite.REPO / "docs/a.md").parent.mkdir()
-    page.touch()
-    gate(
-        test_a="def test_a(): open('docs/a.md').close()",
-        test_b="os.listdir('docs')\ndef test_b(): pass",
-        test_c="def test_c(): pass",
+def test_the_gate_runs_only_the_marked_tests(gate):
+    slow = "pytestmark = pytest.mark.long\ndef test_a(): assert 0\n@pytest.mark.gate\ndef test_b(): pass"
+    assert gate("--release", test_slow=slow, test_quick="def test_a(): assert 0") == (
+        0,
+        "1 passed, 0 failed, 0 skipped",
     )
-    gate("--resume")
-    assert command_line.run(parse("--lint"), Console()) == 0
-    assert gate("--release --owed") == (0, "the release gate has passed, with 3 tests and the linter")
-    page.write_text("new")
-    assert gate("--release --owed") == (1, "the release gate is not proved: it owes 3 results")
-    assert gate.output.startswith("owed: tests/unit/test_a.py\nowed: tests/unit/test_b.py\nowed: the linter\n")
 
 
-def test_a_page_that_a_helper_reads_at_import_concerns_each_file_that_imports_it_and_no_other(gate):
-    for name, text in {"docs/a.md": "", "tests/support/page_reader.py": "open('docs/a.md').close()"}.items():
-        (suite.REPO / name).parent.mkdir()
-        (suite.REPO / name).write_text(text)
-    reader = "import tests.support.page_reader\ndef test_a(): pass"
-    assert gate(test_a=reader, test_b=reader, test_c="def test_c(): pass")[0] == 0
-    (suite.REPO / "docs/a.md").write_text("new")
-    gate("--release --owed")
-    assert gate.output.startswith("owed: tests/unit/test_a.py\nowed: tests/unit/test_b.py\nowed: the linter\n")
+@pytest.mark.parametrize(
+    ("text", "finding"),
+    [
+        ("def test_a(): wait_for(is_second_try, deadline_s=0)", "unstable"),
+        ("def test_a(): is_second_try() or subprocess.run(['sleep', '9'], timeout=0.01)", "unstable"),
+        (IN_A_FIXTURE % "assert is_second_try()", "unstable"),
+        ("def test_a(): wait_for(bool, deadline_s=0)", "failed twice"),
+        ("def test_a(): assert is_second_try()", "failed critically"),
+        ("def test_a(): wait_for(is_second_try, deadline_s=0, error=LostEvent)", "failed critically"),
+        (IN_A_FIXTURE % "wait_for(is_second_try, deadline_s=0, error=LostEvent)", "failed critically"),
+        (IN_A_CLEAN_UP, "failed critically"),
+    ],
+)
+def test_the_exception_decides_whether_the_gate_repeats_a_failed_file(gate, text, finding):
+    code, _ = gate("--release", test_a=IN_THE_GATE + text)
+    assert f"\n{finding}: tests/unit/test_a.py\n" in gate.output
+    assert code == (finding != "unstable")
+
+
+def test_the_gate_takes_no_result_from_an_earlier_run(gate):
+    text = IN_THE_GATE + "def test_a(): assert not is_second_try()"
+    assert [gate("--release", test_a=text)[0] for _ in range(2)] == [0, 1]
+    with pytest.raises(UsageError, match="one run"):
+        gate("--release --resume")
+
+
+@pytest.mark.parametrize(
+    ("outcome", "code", "verdict"),
+    [
+        ("passed", 0, "has passed, with 1 test in 5 min"),
+        ("pending", 1, "is not proved"),
+        ("failed", 1, "has failed in 1 file"),
+        ("failed critically", 1, "has failed in 1 file"),
+    ],
+)
+def test_the_verdict_of_a_whole_gate(tmp_path, outcome, code, verdict):
+    suite_record.append(tmp_path / "run.jsonl", ["a"], outcome)
+    assert verdict in suite_verdict.describe_verdict(tmp_path / "run.jsonl", code, 5)
 
 
 def test_the_factor_stretches_waits_and_a_slow_recovery_is_only_reported(gate):
-    text = """from tests.support.waiting import *
+    text = """
 def test_a(): until = time.monotonic() + 0.3; wait_for(lambda: time.monotonic() > until, deadline_s=0.01)
 def test_b(): wait_for_recovery(lambda: True, 'the store', 0)"""
-    assert gate("--release --time-factor 50", test_spool=text)[0] == 0
+    assert gate("--release --time-factor 50", test_spool=IN_THE_GATE + text)[0] == 0
     assert "slow recovery: the store: " in gate.output
 
 
@@ -227,20 +237,51 @@ def test_one_file_gets_only_its_own_programs(file, needed):
     )
 
 
-@pytest.mark.needs("git")
-def test_the_gate_tests_the_last_commit_in_a_clone_and_removes_it(run, tmp_path):
+@pytest.fixture
+def committed(run):
+    """A commit with the real .ci/run, whose bin/primetime only prints its folder and words."""
     (command := suite.REPO / "bin/primetime").parent.mkdir()
-    command.write_text('#!/bin/sh\n[ "$PRIMETIME_GATE_CLONE" = "$(pwd -P)" ] && echo "$PWD" "$@"; exit 7')
+    command.write_text(
+        '#!/bin/sh\necho "$PWD" "$@"\n[ "$PRIMETIME_GATE_CLONE" != "$(pwd -P)" ] || exit 7\n[ "$*" != "$FAILING" ]\n'
+    )
     command.chmod(0o755)
-    script = "git init -q && git add . && git -c user.name=a -c user.email=a@example.org commit -qm a"
-    subprocess.run(script, shell=True, cwd=suite.REPO, check=True)
-    command.write_text("an edit")
+    (suite.REPO / ".ci").mkdir()
+    shutil.copy(REPO / ".ci/run", suite.REPO / ".ci")
+    subprocess.run(f"git init -q && git add . && {COMMIT}", shell=True, cwd=suite.REPO, check=True)
+    return command
+
+
+@pytest.mark.needs("git", "mount", "namespaces")
+@pytest.mark.parametrize(
+    ("script", "is_admitted"),
+    [
+        (".ci/run", True),
+        ("true", False),
+        (".ci/run --lint", False),
+        ("FAILING=test .ci/run", False),
+        ("FAILING='test --hosts' .ci/run", False),
+        ("touch uncommitted; .ci/run", False),
+        (f".ci/run; {COMMIT}", False),
+    ],
+)
+def test_the_whole_gate_requires_that_its_commit_has_passed_ci(committed, script, is_admitted):
+    subprocess.run(script, shell=True, cwd=suite.REPO)
+    if is_admitted:
+        assert command_line.run(parse("--release"), Console()) == 7
+    else:
+        with pytest.raises(UsageError, match=r"has not passed \.ci/run"):
+            command_line.run(parse("--release"), Console())
+
+
+@pytest.mark.needs("git")
+def test_the_gate_tests_the_last_commit_in_a_clone_and_removes_it(run, committed, tmp_path):
+    committed.write_text("an edit")
     (of_killed_run := tmp_path / "cache/old").mkdir(parents=True)
     (tmp_path / "cache/gate-clone").symlink_to(of_killed_run)
     (compiled := tmp_path / "cache/pycache" / of_killed_run.relative_to("/")).mkdir(parents=True)
-    code, line = run("--release --resume --seed 5")
+    code, line = run("--release --seed 5")
     clone, words = line.split(" ", 1)
-    assert (code, words) == (7, "test --release --resume --time-factor=1.0 --seed=5 -- tests/unit")
+    assert (code, words) == (7, "test --release --seed=5 --time-factor=1.0 -- tests/unit")
     assert not os.path.lexists(clone) and not of_killed_run.exists() and not compiled.exists()
 
 
@@ -263,22 +304,10 @@ def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run,
     assert printed() == []
 
 
-def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path, monkeypatch):
-    monkeypatch.setenv("PRIMETIME_CACHE", str(tmp_path))
-    first, second = (suite_record.new_run(suite_source.Source("a", {}), "0") for _ in range(2))
-    for run, outcome in ((first, "passed"), (first, "pending"), (second, "pending")):
-        suite_record.append(run, ["a"], outcome)
-    assert [suite_record.read_evidence(second, earlier).passed for earlier in (True, False)] == [{"a"}, set()]
-
-
-def test_the_hash_leaves_out_ignored_files_only(tmp_path):
-    (tmp_path / ".gitignore").write_text("/reports/\n*.log\n")
-    hashes = [suite_source.read_source(tmp_path)]
-    for name in ("reports/a.xml", "a/b.log", ".git/HEAD", "a/reports/b.py"):
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).touch()
-        hashes.append(suite_source.read_source(tmp_path))
-    assert [value == hashes[0] for value in hashes] == [True, True, True, True, False]
+def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path):
+    for outcome in ("passed", "pending"):
+        suite_record.append(tmp_path / "run.jsonl", ["a"], outcome)
+    assert suite_record.outcomes(tmp_path / "run.jsonl") == {"a": "passed"}
 
 
 @pytest.mark.parametrize(
@@ -316,10 +345,7 @@ def test_the_marks_of_a_new_test_decide_when_it_runs(folder, marks, tier, shard)
 
 def test_each_shard_and_each_pattern_has_files():
     files = [str(path.relative_to(REPO)) for path in (REPO / "tests").rglob("test_*.py")]
-    patterns = [
-        *shards.CRITICAL,
-        *(pattern for row in shards.SLOW.values() for pattern in row),
-    ]
+    patterns = [pattern for row in shards.SLOW.values() for pattern in row]
     patterns += [pattern for row in sharing.SERIES.values() for pattern in row if "/" in pattern]
     assert {shards.shard(file, []) for file in files} | {shards.shard(file, ["long"]) for file in files} == {
         *command_line.SHARDS

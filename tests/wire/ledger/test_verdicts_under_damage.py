@@ -1,9 +1,8 @@
 """After any sequence of traffic, damage and harmless work, no verdict claims more than is true.
 
-A failure names its steps: add them to STORIES. PRIMETIME_SEEDS="7 8 9" chooses other seeds.
+A failure names its steps: add them to STORIES.
 """
 
-import os
 import time
 from contextlib import closing
 from random import Random
@@ -16,12 +15,11 @@ from primetime.ledger.shipped import check_shipped
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Mark, Poll
-from tests.support import waiting
+from tests.support import rotation
 from tests.support.damaged_cluster import SHOW, VOTE, Cluster, MemoryStore, RealStore
 from tests.support.hbase.loopback import running
 from tests.support.polls import SPEC
 from tests.support.show_verdicts import ShowVerdicts
-from tests.support.suite.plugin import LONG_S
 
 HARMLESS = ["settle", "rehearsal", "drain", "forget", "delete_show", "merge", "take_snapshot", "reconcile", "repair"]
 OUTAGES = ["kill_shipper", "cut_off_hbase", "restart_collector", "kill_redis", "fill_redis"]
@@ -126,7 +124,7 @@ def random_steps(random, length):
 
 @pytest.mark.parametrize("story", STORIES)
 def test_known_damage_prevents_the_proof(tmp_path, store, story):
-    play(tmp_path, store, Random(0), STORIES[story].split())
+    play(tmp_path, store, Random(rotation.seed), STORIES[story].split())
 
 
 def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
@@ -141,16 +139,13 @@ def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
 
 
 @pytest.mark.long
-@pytest.mark.gate
-@pytest.mark.parametrize("seed", os.environ.get("PRIMETIME_SEEDS", "1 2 3 4").split())
+@pytest.mark.parametrize("seed", range(4))
 def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
-    random = Random(seed)
+    random = Random(f"{rotation.seed} {seed}")
     play(tmp_path, store, random, random_steps(random, STEPS))
 
 
 @pytest.mark.long
-@pytest.mark.gate
-@pytest.mark.timeout(waiting.stretch(LONG_S))  # the gate's limit is too short while tests on hosts have priority
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
     random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:

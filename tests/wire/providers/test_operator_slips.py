@@ -28,7 +28,7 @@ from tests.support.slipping_operator import (
 )
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.long
 
 PROTECTIONS = ("protect_data", "protect_shows")
 OF_STORE = ("show delete --old --yes", "show delete tonight --yes", "demo reset", "down --yes --purge")

@@ -35,10 +35,6 @@ KEYS = [*(key for key in PAGE if key not in REQUIRED), *PAGE["settings"]]
 NEEDED_BY = {"collector_certificate": ["hardened"], "collector_plain": ["hardened"]}
 
 
-def slow(test):
-    return pytest.mark.long(pytest.mark.gate(test))
-
-
 @dataclass
 class Team:
     account: StrictAccount
@@ -123,7 +119,7 @@ def test_all_keys_at_once(team):
     assert team.switch(team.without(*KEYS)) == bare
 
 
-@slow
+@pytest.mark.long
 def test_each_key_goes_and_returns_with_the_same_machines(team):
     complete = team.create(team.page)
     for key in KEYS:
@@ -140,7 +136,7 @@ def test_each_key_alone(team):
         assert team.switch(team.page) == complete, f"{key} on"
 
 
-@slow
+@pytest.mark.long
 def test_other_values_of_the_keys(team):
     team.create(team.page)
     other = team.without() | {"dns": "quiz.example.org", "controllers": ["203.0.113.8/32"], "shows": ["drill"]}
@@ -149,7 +145,7 @@ def test_other_values_of_the_keys(team):
     assert team.switch(other) == team.create(other)
 
 
-@slow
+@pytest.mark.long
 def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     before = team.create(team.page)
     team.page["groups"]["store"]["count"] = 5
@@ -158,7 +154,7 @@ def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     assert after["node", "store-4"]["zone"] != after["node", "store-5"]["zone"]
 
 
-@slow
+@pytest.mark.long
 def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     before = team.create(team.page)
     for change in ({"network": "10.41.0.0/20"}, {"zones": team.page["zones"][:2]}):
@@ -171,7 +167,7 @@ def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     assert team.state()["network", NAME] == {"cidr": "10.41.0.0/20"}
 
 
-@slow
+@pytest.mark.long
 def test_down_lists_no_losses_if_only_the_cluster_s_record_protects_the_data(team, capsys):
     team.create(team.page)
     edited = replace(team.topology, protect_data=False)

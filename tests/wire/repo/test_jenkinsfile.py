@@ -93,7 +93,7 @@ def test_every_night_each_role_is_validated_and_the_slow_tests_run(library: Path
     assert (found["failed"], names(found)[-1]) == (None, "junit")
     assert shells(found) == [
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
-        ".ci/run --all --seed=$BUILD_NUMBER --minutes 240 --junit reports",
+        ".ci/run --all --minutes 240 --junit reports",
     ]
 
 

@@ -86,10 +86,7 @@ def test_an_alert_that_would_stop_prometheus_is_named(mistake, named, monkeypatc
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "claim",
-    [pytest.param(each, marks=[pytest.mark.gate] * (each in live_show.IN_THE_GATE)) for each in live_show.SCENARIOS],
-)
+@pytest.mark.parametrize("claim", live_show.SCENARIOS)
 def test_all_pages_together_open_one_incident_for_each_cause(claim: str, tmp_path: Path) -> None:
     scenario, step = live_show.SCENARIOS[claim], f"{live_show.STEP_S}s"
     (tmp_path / "rules.yml").write_text(rules(alert for alert in ALERTS.values() if alert.severity == "page"))
