@@ -23,10 +23,6 @@ _INDIRECT = {
 
 
 def read_code(repository: Path, files: Iterable[Path]) -> str:
-    return "\n".join(read_modules(repository, files).values())
-
-
-def read_modules(repository: Path, files: Iterable[Path]) -> dict[Path, str]:
     """The code of these files, of each conftest.py whose fixtures they name, and of all helpers that those import."""
     texts: dict[Path, str] = {}
     queue = [path for file in files for path in (file, *_list_conftests(repository, file))]
@@ -37,7 +33,7 @@ def read_modules(repository: Path, files: Iterable[Path]) -> dict[Path, str]:
                 if name.partition(".")[0] in _HELPERS:
                     module = repository / name.replace(".", "/")
                     queue += [module.with_suffix(".py"), module / "__init__.py"]
-    return texts
+    return "\n".join(texts.values())
 
 
 def select_needed(packages: Mapping[str, str], code: str) -> dict[str, str]:

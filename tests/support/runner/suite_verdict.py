@@ -24,6 +24,5 @@ def describe_verdict(run: Path, exit_code: int, minutes: float) -> str:
         return f"the release gate has failed in {plural(len(failed), 'file')}: see {run.with_suffix('.txt')}"
     if exit_code:
         return "the release gate is not proved, because not all of its tests have run"
-    return (
-        f"the release gate has passed, with {plural(suite_record.totals(run)['passed'], 'test')} in {minutes:.0f} min"
-    )
+    tests = plural(suite_record.totals(run)["passed"], "test")
+    return f"the release gate has passed, with {tests} in {minutes:.0f} min"
