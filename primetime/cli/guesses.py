@@ -96,6 +96,12 @@ _NOT_OFFERED = {
     "-m --module-name -a --args": "exec -- COMMAND runs a command, and export ansible writes an inventory for modules",
     "--target": "--limit HOST selects hosts",
 }
+# options of the last release → their upgrade step
+_REMOVED = {
+    "archive --with-receipts": "every archive now has receipts: remove it, and read each line's event from .event",
+    "rehearse --deadline": "a burst that is slower than --in now always exits 3: remove it, and raise --in if needed",
+    "test --owed": "the release gate is now one run: remove it, and run .ci/run before test --release",
+}
 _LIKE_ANSIBLE = ("converge", "verify", "exec")  # the commands that get these answers
 # option → the look of a value that was probably meant for it
 _VALUES = {
@@ -131,6 +137,8 @@ def guess_argument(command: str, word: str, options: Collection[str], positional
         return _missing_option(word, options)
     option = word.partition("=")[0]
     name = option.lstrip("-")
+    if step := _REMOVED.get(f"{command} {option}"):
+        return step
     if name in positionals:
         return f"write the {name} without {option}"
     return _synonym(command, option) or _not_offered(command, option) or suggestion(f"--{name}", options, 0.8)

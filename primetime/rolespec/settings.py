@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from primetime.core.errors import Problem, UsageError, prefixed
+from primetime.core.missing_names import hint_for_missing_name
 from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import key_suggestion, suggestion
@@ -102,7 +103,8 @@ def _import_classes(role: str, file: Path) -> dict[str, type[RoleSettings]] | No
         except Exception as error:
             if role in BUILT_IN:
                 raise
-            raise UsageError(prefixed(f"{file}{_line_of(error, file)}: {type(error).__name__}: ", error)) from error
+            message = prefixed(f"{file}{_line_of(error, file)}: {type(error).__name__}: ", error)
+            raise UsageError(message, hint=hint_for_missing_name(error)) from error
     return None
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from types import FrameType
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.missing_names import hint_for_missing_name
 from primetime.core.paths import PACKAGE, project
 
 
@@ -43,7 +44,9 @@ def describe(error: BaseException, otherwise: str = "") -> str:
 
 
 def import_hint(error: BaseException) -> str:
-    """The correction for an import of a module that is beside the importing file, or an empty string."""
+    """The next step for a name that primetime lacks, or a module beside the importing file. Otherwise it is empty."""
+    if hint := hint_for_missing_name(error):
+        return hint
     lines = _project_lines(traceback.walk_tb(error.__traceback__))
     if not (isinstance(error, ModuleNotFoundError) and error.name and lines):
         return ""

@@ -87,6 +87,26 @@ def test_an_import_from_the_role_s_own_folder_gets_its_correction(project):
     assert mistakes.describe(raised.value).endswith("start at the project's folder, so write roles.trial.our_utils")
 
 
+@pytest.mark.parametrize(
+    "code",
+    [
+        "from primetime.machines.processes.setup import NodeSetup",
+        "from primetime.rolespec import NoSuchName",
+        "from primetime.topology import load; load('demo').is_strict",
+    ],
+)
+def test_a_name_that_primetime_lacks_leads_to_the_upgrade_steps(project, code):
+    with pytest.raises((ImportError, AttributeError)) as raised:
+        exec(compile(code, project.folder / "roles/trial/deploy.py", "exec"))
+    assert "help upgrade.md" in mistakes.describe(raised.value)
+
+
+def test_a_missing_name_in_a_role_s_settings_leads_to_the_upgrade_steps(project):
+    project.write("roles/trial/deploy.py", "")
+    project.write("roles/trial/settings.py", "from primetime.machines.processes.setup import NodeSetup")
+    assert "help upgrade.md" in project.shell("python -m primetime check 2>&1", 3).stdout
+
+
 def test_a_host_without_an_own_role_gets_sudo_if_the_project_s_deploy_needs_it(project):
     project.write("deploy.py", "")
     assert local_packages.ordinary(["redis"]) == ()

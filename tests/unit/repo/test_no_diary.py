@@ -49,13 +49,18 @@ def test_each_description_of_a_format_is_listed():
     assert {(folder / target).resolve() for target in targets} == (public | private) - {folder / "README.md"}
 
 
-def test_the_changelog_has_no_upgrade_steps():
-    assert "### Upgrade" not in (REPO / "CHANGELOG.md").read_text()
+def test_this_version_s_changes_begin_with_its_breaks_each_with_a_gain_and_a_step():
+    before_the_changes = section(REPO / "CHANGELOG.md", VERSION).partition("\n- ")[0]
+    assert "| break | you gain | upgrade step |" in before_the_changes
+    assert [row for row in rows(before_the_changes) if len(row) != 3 or not all(row)] == []
 
 
 @pytest.mark.parametrize("version", RELEASES)
-def test_the_changelog_names_a_release_s_revision_and_about_ten_changes(version):
-    text = section(REPO / "CHANGELOG.md", version)
-    changes = text.partition("Corrected losses of data or access:")[0]
-    assert re.match(r"\nReleased as revision [0-9a-f]{7,8}\.", text)
+def test_the_changelog_names_a_release_s_revision(version):
+    assert re.match(r"\nReleased as revision [0-9a-f]{7,8}\.", section(REPO / "CHANGELOG.md", version))
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_the_changelog_has_about_ten_changes_for_each_version(version):
+    changes = section(REPO / "CHANGELOG.md", version).partition("Corrected losses of data or access:")[0]
     assert 1 <= changes.count("\n- ") <= 12
