@@ -6,7 +6,6 @@ import json
 from types import ModuleType
 from typing import Any
 
-from paramiko import SSHException
 from pyinfra.api import StringCommand
 from pyinfra.api.host import Host
 
@@ -31,7 +30,7 @@ def call(program: ModuleType, function: str, host: Host, /, **arguments: Any) ->
     source = source_of_call(program, function, **arguments)
     try:
         is_done, output = host.run_shell_command(StringCommand(PYTHON), _stdin=source)
-    except (OSError, SSHException, EOFError):
+    except OSError:
         raise PrimetimeError(f"{host.name}: the connection was lost") from None
     if not (is_done and output.stdout_lines):
         raise PrimetimeError(f"{host.name}: {' '.join(output.stderr_lines[-1:]) or 'python3 has failed'}")

@@ -13,7 +13,6 @@ import shlex
 import time
 from contextlib import suppress
 
-from paramiko import SSHException
 from pyinfra.api import StringCommand
 from pyinfra.api.command import PyinfraCommand
 from pyinfra.api.host import Host
@@ -22,7 +21,7 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.dry_run.prediction import text_of
 from primetime.converge.each_host import on_each
 from primetime.converge.engine.report import BASE_DEPLOY, name_in_deploy
-from primetime.converge.facts.fast_ssh import NamedLocalConnector
+from primetime.converge.facts.fast_ssh import FastSSH, NamedLocalConnector
 from primetime.converge.guest import new_login
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal.deletion_command import Withdrawal
@@ -69,7 +68,7 @@ class LoginGuard:
         return "/etc/ssh/" in text_of(command) and self._state.origins.of(host, operation).group != "base"
 
     def _save(self, host: Host) -> None:
-        """Also start a unit that restores the state when the converge's lock or connection ends without a login.
+        """Also start a unit that restores the state when the converge's lock or open shell ends without a login.
 
         A firewall may cut the connection without ending it, so a second unit watches for that.
         """
@@ -77,7 +76,8 @@ class LoginGuard:
         if host.data.get("is_guest"):
             waiting = f"flock {LOCK} sh -c {shlex.quote(abandon)}"
         else:
-            waiting = f'sh -c "while test -d /proc/$PPID -a -d {self._folder}; do sleep 1; done; {abandon}"'
+            pid = host.connector.shell_pid if isinstance(host.connector, FastSSH) else "$PPID"
+            waiting = f'sh -c "while test -d /proc/{pid} -a -d {self._folder}; do sleep 1; done; {abandon}"'
         watching = f"bash {self._folder}/program watch {self._folder} $SSH_CONNECTION"
         units = "".join(f" && systemd-run --quiet --collect {command}" for command in (waiting, watching))
         is_saved, output = self._run(host, "save", units)
@@ -125,7 +125,7 @@ class LoginGuard:
     def _run(self, host: Host, action: str, then: str = "") -> tuple[bool, list[str]]:
         """Whether an action of the program has succeeded, and its output."""
         line = shlex.join(["bash", "-c", _PROGRAM, "login_guard", action, self._folder]) + then
-        with suppress(OSError, SSHException, EOFError):
+        with suppress(OSError):
             is_done, output = host.run_shell_command(StringCommand(line), _shell_executable=None)
             return is_done, output.stdout_lines if is_done else output.output_lines
         return False, ["the connection was lost"]

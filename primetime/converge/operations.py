@@ -141,7 +141,7 @@ def kernel_settings(wanted: Mapping[str, int]) -> Generator[StringCommand]:
 def unpack_tar(tar: str, into: str) -> Generator[StringCommand | FileUploadCommand]:
     """Unpack the local file `tar` into a new folder, atomically, so an existing folder is complete.
 
-    The name of `into` includes the version of the content. The file is not compressed, since sftp transfers 150 MB/s
+    The name of `into` includes the version of the content. The file is not compressed, since ssh transfers 150 MB/s
     and jars and wheels hardly shrink.
     """
     if host.get_fact(Directory, path=into):

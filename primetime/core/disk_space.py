@@ -12,8 +12,7 @@ from primetime.core.paths import STATE, cache, home
 
 FULL_MB = 32  # a failed write may leave up to this much free
 ENOUGH_MB = 1000  # the most that a first demo writes to one place
-_UPLOAD = "size mismatch in put"  # from paramiko, since sftp reports a full disk only as "Failure"
-_SIGNS = (*(os.strerror(number) for number in (errno.ENOSPC, errno.EDQUOT)), _UPLOAD)
+_SIGNS = (os.strerror(errno.ENOSPC), os.strerror(errno.EDQUOT))
 
 
 def is_meant(error: BaseException) -> bool:

@@ -59,10 +59,6 @@ class Locator(ABC):
         """The hosts that cannot be drained, because they do not answer and the provider cannot start them."""
         return []
 
-    def needs_openssh(self, here: bool) -> bool:
-        """Whether a login depends on the operator's own ssh setup, such as an agent."""
-        return False
-
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
         """The part of each host's data that depends on the provider."""
         return {

@@ -5,18 +5,14 @@ jump host and from itself. Session Manager is a stand-in (tests/support/aws/sess
 """
 
 import os
-import signal
 import subprocess
-import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-import paramiko
 import pytest
 
-from primetime.converge.facts import transports
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.ssh import proxy as ssh_proxy
@@ -177,21 +173,6 @@ def test_a_jump_host_with_an_unknown_key_is_named_and_not_used(site: Site, monke
         assert done.returncode and "jump host ops@bastion: Host key verification failed" in done.stdout + done.stderr
     with pytest.raises(Exception, match="ssh to cache-1: jump host ops@bastion: Host key verification failed"):
         client_of(live(load(str(site.jump.topology)))).ping()
-
-
-def test_a_connection_that_falls_silent_is_closed(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    where = live(load(str(site.ssm.topology))).located["cache-1"]
-    proxy = ssh_proxy.ProxyProcess(where.proxy_command)
-    with paramiko.Transport(proxy.socket) as transport:
-        transport.connect(username="root", pkey=paramiko.Ed25519Key(filename=where.ssh_key))
-        os.kill(proxy._process.pid, signal.SIGSTOP)
-        monkeypatch.setattr(transports, "DEAD_AFTER_S", 0.2)
-        monkeypatch.setattr(transports, "KEEPALIVE_S", 0.0)
-        watcher = threading.Thread(target=transports.close_when_silent, args=(transport,))
-        watcher.start()
-        watcher.join()
-        assert not transport.is_active()
-    proxy.close()
 
 
 def test_converge_verify_and_clients_work_by_both(site: Site) -> None:

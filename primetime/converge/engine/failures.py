@@ -16,7 +16,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from paramiko import SSHException
 from pyinfra.api import StringCommand
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
@@ -120,7 +119,7 @@ def _last_exit_code(host: Host) -> int | None:
 
 
 def _read_journal(host: Host, unit: str) -> list[str]:
-    with suppress(OSError, SSHException, EOFError):
+    with suppress(OSError):
         _, output = host.run_shell_command(StringCommand(quoting.journal_command(unit)))
         return quoting.journal(output.stdout_lines)
     return []

@@ -6,7 +6,6 @@ import shlex
 from contextlib import suppress
 from functools import partial
 
-from paramiko import SSHException
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
@@ -27,7 +26,7 @@ def find_hosts(state: State, inventory: Inventory) -> list[str]:
 
 def _read_file(host: Host, path: str) -> str:
     """Not as a fact, because a dry run would count that among the inputs of the roles."""
-    with suppress(OSError, SSHException, EOFError):  # the host's first fact reports it
+    with suppress(OSError):  # the host's first fact reports it
         _, output = host.run_shell_command(f"cat {shlex.quote(path)}")
         return str(output.stdout)
     return ""

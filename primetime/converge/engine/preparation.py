@@ -17,7 +17,6 @@ from primetime.converge import pyinfra_patches
 from primetime.converge.each_host import on_each
 from primetime.converge.engine.working_folder import working_folder
 from primetime.converge.facts import fast_ssh
-from primetime.converge.facts.server_ssh import ServerSSH, UncachedServerSSH
 from primetime.converge.facts.uncached import UncachedSSH
 from primetime.converge.project_code import loading, running
 from primetime.converge.project_code.due import DueHandlers
@@ -26,7 +25,6 @@ from primetime.converge.put_back import plain_services
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.inventory.host_data import check_host_data, groups_of
-from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.rolespec import project_packages, topology_files
 from primetime.rolespec.group_data import underscored
@@ -47,7 +45,7 @@ def create_state(inventory: Inventory, limit: list[str], here: str, *, use_cache
         own_files = host_groups.own_files(inventory.topology, nodes[name])
         everyone.append((name, {**_data_of(*own_files), **data}))
     hosts = Hosts((everyone, _data_of("all")), **named)  # type: ignore[no-untyped-call]
-    connector = _choose_connector(inventory, here, use_cache)
+    connector = _choose_connector(here, use_cache)
     for host in hosts:
         data = pyinfra_patches.merge_data(host, inventory.settings(nodes[host.name]))
         check_host_data(data, host.name, host.groups)
@@ -88,12 +86,9 @@ def add_operations(state: ProjectState) -> DueHandlers:
     return due
 
 
-def _choose_connector(inventory: Inventory, here: str, use_cache: bool) -> type[BaseConnector]:
-    needs_openssh = locator_of(inventory.topology).needs_openssh(bool(here))
+def _choose_connector(here: str, use_cache: bool) -> type[BaseConnector]:
     if here:
         return fast_ssh.NamedLocalConnector
-    if needs_openssh:
-        return ServerSSH if use_cache else UncachedServerSSH
     return fast_ssh.FastSSH if use_cache else UncachedSSH
 
 

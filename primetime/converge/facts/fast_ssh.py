@@ -1,9 +1,7 @@
-"""A faster version of pyinfra's ssh connector, for the built-in roles. Within `plain`, it is pyinfra's own.
+"""A faster version of pyinfra's ssh connector, for the built-in roles. Within `plain`, it is that of sessions.py.
 
-28 operations without changes take 0.5 s instead of 3.4 s on 2 cores:
-
-- TCP_NODELAY avoids about 45 ms per command, caused by Nagle's algorithm and delayed ACKs.
-- One open remote shell per host replaces a channel per command. It also takes small files, in one round trip.
+- One open remote shell per host replaces a session per command. It also takes small files, in one round trip.
+  On a server, sudo starts that shell once.
 - Facts are cached until a command that may change them (invalidation.py). One `systemctl` reads all facts of a unit.
 - systemd reads its files again once, at the end, and not for each of our units that is enabled.
 
@@ -14,7 +12,6 @@ Facts that were needed last time are also requested in advance (prefetch.py), mo
 from __future__ import annotations
 
 import base64
-import os
 import re
 import shlex
 import threading
@@ -24,35 +21,29 @@ from contextlib import contextmanager, suppress
 from itertools import dropwhile
 from typing import Any, NamedTuple
 
-from paramiko import SSHException
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import ConnectError
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
-from pyinfra.api.util import get_file_io
 from pyinfra.connectors.local import LocalConnector
-from pyinfra.connectors.ssh import SSHConnector
-from pyinfra.connectors.ssh_util import raise_connect_error
 from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
 
-from primetime.converge.facts import transports
 from primetime.converge.facts.batching import CombinedRequest, combine, file_of, parent_folder_requests
 from primetime.converge.facts.commands import SHOW_UNITS, select_properties, unit_of
 from primetime.converge.facts.exit_codes import AcceptedCodes
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
-from primetime.core.ssh import SUDO_ENDING
-from primetime.core.ssh.proxy import ProxyProcess
+from primetime.converge.facts.sessions import OpenSSHSessions, read_upload
+from primetime.core import ssh
+from primetime.core.ssh.proxy import END_S, ProxyProcess
 from primetime.core.ssh.remote_shell import RemoteShell
-from primetime.core.waiting import stretch
 
 MAX_INLINE_BYTES = 64 * 1024  # larger files are faster in a session of their own
 MAX_BATCHED_FILES = 100  # facts about files that are read together
 
-LOGIN_TIMEOUTS_S = {"timeout": 10, "banner_timeout": 15, "auth_timeout": 30}  # the defaults of pyinfra and paramiko
 LOGIN_ATTEMPTS = 4  # logins to a busy host
-BUSY_ERRORS = ("No existing session", "Error reading SSH protocol banner")  # from paramiko, when a login timed out
+_BUSY = "during banner exchange"  # ssh's words if the host has accepted the connection, and sshd is late
 
-# The open shell does not support these arguments, so such commands get their own channel.
+# The open shell does not support these arguments, so such commands get their own session.
 OWN_CHANNEL_ARGUMENTS = ("_timeout", "_stdin", "_get_pty", "_sudo", "_su_user", "_doas")
 _IS_TEXT = re.compile(rb"[\t\n -~]*").fullmatch
 _ENABLE = re.compile(r"systemctl enable (?=primetime-[\w@.-]+$)")  # no other unit of a converge wants one of these
@@ -82,13 +73,6 @@ def _lines(data: bytes) -> list[str]:
 
 def _text(command: StringCommand | str) -> str:
     return command if isinstance(command, str) else command.get_raw_value()
-
-
-def read_upload(filename_or_io: Any, size: int = -1) -> bytes:
-    """The content of a file that an operation uploads, or its beginning."""
-    with get_file_io(filename_or_io) as file:
-        content = file.read(size)
-    return content.encode() if isinstance(content, str) else bytes(content)
 
 
 def small_upload(filename_or_io: Any, path: str) -> str:
@@ -141,11 +125,12 @@ class NamedLocalConnector(LocalConnector):
         return super().run_shell_command(command, *args, **arguments)
 
 
-class FastSSH(SSHConnector):
+class FastSSH(OpenSSHSessions):
     """An ssh connector with one open shell, and a cache of facts."""
 
     _shell: RemoteShell | None = None
-    _proxy: ProxyProcess | None = None
+    _shell_process: ProxyProcess | None = None
+    shell_pid = ""  # on the host; that process ends with the converge
     _is_plain = False
     _needs_daemon_reload = False  # whether a unit was enabled, and systemd has not read that yet
     later_operations: Sequence[str] = ()  # those that follow the running one on this host
@@ -158,57 +143,40 @@ class FastSSH(SSHConnector):
         self.fact_requests: dict[str, None] = {}  # all such commands, in order
 
     def connect(self) -> None:
-        self._log_in()
-        try:
-            self._open()
-        except (OSError, SSHException, EOFError) as error:
-            raise_connect_error(self.host, "Could not start a shell", error)
-
-    def _log_in(self) -> None:
-        """Log in as pyinfra does, with more attempts if the host is busy."""
-        for attempt in range(1, LOGIN_ATTEMPTS + 1):
-            try:
-                super().connect()
-                return
-            except ConnectError as error:
-                if message := self._end_proxy():
-                    raise ConnectError(f"Could not connect ({message})") from error
-                if attempt == LOGIN_ATTEMPTS or not any(sign in str(error) for sign in BUSY_ERRORS):
-                    raise
-
-    def make_paramiko_kwargs(self) -> dict[str, Any]:
-        """With a proxy command, log in over its socket, whatever the operator's ssh configuration says."""
-        arguments = super().make_paramiko_kwargs() | {
-            name: stretch(limit_s) for name, limit_s in LOGIN_TIMEOUTS_S.items()
-        }
-        if command := self.host.data.get("ssh_proxy_command"):
-            self._proxy = ProxyProcess(command)
-            arguments |= {"sock": self._proxy.socket, "_pyinfra_ssh_config_file": os.devnull}
-        else:
-            arguments["transport_factory"] = transports.without_delay
-        return arguments
-
-    def _end_proxy(self) -> str:
-        """End the proxy command, if there is one, and return its last message."""
-        proxy = self._proxy
-        self._proxy = None
-        return proxy.close() if proxy else ""
-
-    def _open(self) -> None:
         self._facts: dict[str, CommandResult] = {}
         self._pending: dict[str, CombinedRequest | str] = {}  # commands that read facts, without an answer yet
-        assert self.client is not None
-        transport: Any = self.client.get_transport()
-        transports.watch(transport, is_proxied=bool(self._proxy))
         # roles may use several hosts in parallel, but a shell runs one command at a time
         self._shell_lock = threading.Lock()
-        channel = transport.open_session()
-        channel.exec_command("exec sh")
-        self._shell = RemoteShell(channel.sendall, lambda: bytes(channel.recv(65536)))
+        for attempt in range(1, LOGIN_ATTEMPTS + 1):
+            try:
+                self._open_shell()
+                return
+            except OSError as error:
+                message = self._close_shell() or str(error)
+                if attempt == LOGIN_ATTEMPTS or _BUSY not in message:
+                    raise ConnectError(f"Could not connect ({message})") from error
+
+    def _open_shell(self) -> None:
+        config = self.host.data.ssh_config
+        name = str(self.host.name)
+        ssh.start_login(config, name, is_patient=True)
+        process = ProxyProcess(ssh.plain_command(config, name, self.with_environment("exec sh")))
+        self._shell_process = process
+        shell = RemoteShell(process.socket.sendall, lambda: process.socket.recv(65536))
+        _, after_greeting, _ = shell.run('echo " $$"')
+        self.shell_pid = after_greeting.split()[-1].decode()
+        self._shell = shell
+
+    def _close_shell(self, within_s: float = END_S) -> str:
+        """End the shell's ssh, if there is one, and return its last message."""
+        process = self._shell_process
+        self._shell_process = None
+        self._shell = None
+        return process.close(within_s) if process else ""
 
     @contextmanager
     def plain(self) -> Iterator[None]:
-        """Leave commands, facts and files to pyinfra's connector, on the same connection."""
+        """Leave commands, facts and files to sessions of their own, as pyinfra would."""
         self.finish()
         self._is_plain = True
         try:
@@ -220,16 +188,12 @@ class FastSSH(SSHConnector):
         """After the host's last built-in operation: have systemd read which units are enabled."""
         if self._shell and self._needs_daemon_reload:
             self._needs_daemon_reload = False
-            with suppress(OSError, SSHException, EOFError):  # the next converge would enable the units again
+            with suppress(OSError):  # the next converge would enable the units again
                 self.run_shell_command(StringCommand("systemctl daemon-reload"), _shell_executable=None)
 
     def disconnect(self) -> None:
         self.finish()
-        self._shell = None
-        super().disconnect()
-        if self._proxy and self.client:
-            self.client.close()
-        self._end_proxy()
+        self._close_shell(within_s=0)  # the shell ends by itself, and waiting would take a round trip
 
     def prefetch(self, lines: Iterable[str]) -> None:
         """Request facts in advance, so that the host reads them one after another without waiting."""
@@ -286,14 +250,11 @@ class FastSSH(SSHConnector):
 
     def put_file(self, filename_or_io: Any, remote_filename: str, *args: Any, **kwargs: Any) -> bool:
         self._retain_facts(after_change([remote_filename]))
-        try:
-            return bool(super().put_file(filename_or_io, remote_filename, *args, **kwargs))
-        except EOFError as error:  # pyinfra does not treat it as a lost connection
-            raise OSError("the connection was lost during a file transfer") from error
+        return bool(super().put_file(filename_or_io, remote_filename, *args, **kwargs))
 
     def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
         if self._is_plain or not (line := small_upload(filename_or_io, remote_location)):
-            super()._put_file(filename_or_io, remote_location)  # type: ignore[no-untyped-call]
+            super()._put_file(filename_or_io, remote_location)
             return
         assert self._shell is not None
         with self._shell_lock:
@@ -302,15 +263,8 @@ class FastSSH(SSHConnector):
             raise OSError(error.decode(errors="replace").strip() or f"{remote_location} could not be written")
 
     def rsync(self, *args: Any, **arguments: Any) -> Any:
-        """rsync starts its own ssh, which finds a proxy or a server's login only in the ssh configuration."""
         self._retain_facts(lambda request, lines: False)
-        direct: Any = SSHConnector(self.state, self.host)
-        if self._proxy:
-            config = self.host.data.ssh_config
-            unset = ("ssh_hostname", "ssh_user", "ssh_key", "ssh_known_hosts_file", "ssh_strict_host_key_checking")
-            direct.data |= dict.fromkeys(unset) | {"ssh_config_file": config}
-            arguments["_sudo"] = arguments.get("_sudo") or config.endswith(SUDO_ENDING)
-        return direct.rsync(*args, **arguments)
+        return super().rsync(*args, **arguments)
 
     def _run_or_reuse(self, line: str) -> CommandResult:
         """Run a command, or return a cached fact if nothing has changed since."""

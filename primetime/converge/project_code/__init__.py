@@ -14,7 +14,7 @@ docs/develop/pyinfra.md has the differences from `pyinfra -y` that most deploys 
   operations on the other hosts.
 - A dry run evaluates operations and `_if` in advance. Those that need an earlier change, or follow a script, "may
   change". A Python `if` around `server.shell` is invisible to `verify`.
-- With `provider: ssh`, each command has a session of OpenSSH instead of paramiko.
+- Each command has a session of OpenSSH instead of paramiko, and files go through `cat` instead of sftp.
 - A local host has the ordinary packages before a role's code is read, except in a dry run or saved plan that gives an
   existing host its first such role.
 """

@@ -7,7 +7,6 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
-from paramiko import SSHException
 from pyinfra.api import StringCommand, operation
 from pyinfra.api.host import Host
 from pyinfra.context import ctx_host
@@ -157,7 +156,7 @@ class Removals:
         """Replace the host's record if it differs. Returns the error, or an empty string."""
         if self._stored[host] == content.text():
             return ""
-        with suppress(OSError, SSHException, EOFError):
+        with suppress(OSError):
             if content.contents:
                 command = record.WRITE_INPUT_COMMAND
                 stdin = content.text()

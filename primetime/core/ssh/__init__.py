@@ -45,11 +45,17 @@ def _slowdown() -> float:
     return max(1.0, load_factor() / ORDINARY_LOAD)
 
 
-def start_login(config: str, node: str, connect_s: int | None = None) -> logins.SharedLogin:
-    """The host's login, which begins now if there is none. It goes on when an urgent command stops waiting for it."""
+def start_login(
+    config: str, node: str, connect_s: int | None = None, *, is_patient: bool = False
+) -> logins.SharedLogin:
+    """The host's login, which begins now if there is none. It goes on when an urgent command stops waiting for it.
+
+    A new login that `is_patient` outlasts a minute of silence, as when a role restarts the host's network.
+    """
     if not config:
         raise UsageError(f"{node} has no ssh login", hint=f"this needs hosts: see {page('start/demo.md')}")
-    return logins.start(config, node, _connect_limit(connect_s))
+    patience = [f"-oServerAliveInterval={stretch(15):.0f}", "-oServerAliveCountMax=4"] if is_patient else []
+    return logins.start(config, node, _connect_limit(connect_s), patience)
 
 
 def _connect_limit(connect_s: int | None) -> int:

@@ -17,6 +17,7 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -146,7 +147,7 @@ _owner = cache(_Owner)
 _locks: dict[str, threading.RLock] = {}
 
 
-def start(config: str, node: str, connect_s: int) -> SharedLogin:
+def start(config: str, node: str, connect_s: int, options: Sequence[str] = ()) -> SharedLogin:
     """The host's login, without waiting for it. A new one begins unless one is open or under way."""
     key = _key(config, node)
     with _lock():
@@ -160,7 +161,8 @@ def start(config: str, node: str, connect_s: int) -> SharedLogin:
         else:
             socket = folder() / name
             socket.unlink(missing_ok=True)  # of an ssh that was killed
-            ssh = ["ssh", "-F", config, *_MASTER, f"-oControlPath={socket}", f"-oConnectTimeout={connect_s}", node]
+            own_options = [f"-oControlPath={socket}", f"-oConnectTimeout={connect_s}", *options]
+            ssh = ["ssh", "-F", config, *_MASTER, *own_options, node]
             may_ask = is_proxied and "ssh_jump.py" not in key[2] and _has_terminal()  # for a password or a code
             words = [_HOLD_LOGIN_AT_TERMINAL if may_ask else _HOLD_LOGIN, "sh", *ssh]
             process = _owner().start_shell(words, socket.with_suffix(".log"), keeps_terminal=may_ask)

@@ -39,7 +39,7 @@ def through_session_manager(region: str, instance: str, port: int) -> tuple[str,
 
 
 class ProxyProcess:
-    """A running proxy command, with a socket as its input and output. It ends when the socket is closed."""
+    """A running ssh or proxy command, with a socket as its input and output. It ends when the socket is closed."""
 
     def __init__(self, command: Sequence[str]) -> None:
         self.socket, child_end = socket.socketpair()
@@ -49,11 +49,11 @@ class ProxyProcess:
             os.set_blocking(end, True)  # gevent's sockets are not
             self._process = subprocess.Popen(command, stdin=end, stdout=end, stderr=self._errors)
 
-    def close(self) -> str:
-        """End the command, and return its last message."""
+    def close(self, within_s: float = END_S) -> str:
+        """End the command, by force after `within_s`, and return its last message."""
         self.socket.close()
         try:
-            self._process.wait(END_S)
+            self._process.wait(within_s)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()

@@ -12,7 +12,7 @@ from primetime.core.errors import UsageError
 from primetime.inventory.live import live
 from primetime.inventory.locator import Locator
 from primetime.inventory.model import HostAccess, Inventory, NoHostUp
-from primetime.providers.ec2.hosts import discovery, own_keys
+from primetime.providers.ec2.hosts import discovery
 from primetime.providers.ec2.hosts import live as ec2_live
 from primetime.providers.ec2.hosts import members as ec2_members
 from primetime.providers.ec2.hosts.entrance import public_entrance, tls_entrance
@@ -45,9 +45,6 @@ class Ec2Locator(Locator):
         if name not in inventory.located:
             inventory.topology.require_nodes([name])
         return inventory.located[name].ssh_config
-
-    def needs_openssh(self, here: bool) -> bool:
-        return not here and bool(own_keys.identity_files(self.topology))
 
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
         cloud = cloud_of(self.topology)

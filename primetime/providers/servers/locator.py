@@ -81,9 +81,6 @@ class ServersLocator(Locator):
         }
         return [name for name in undeclared if name in silent]
 
-    def needs_openssh(self, here: bool) -> bool:
-        return True
-
     def host_data(self, inventory: Inventory) -> dict[str, Any]:
         return super().host_data(inventory) | {"is_guest": True, "is_network_shared": True}
 

@@ -7,20 +7,20 @@ import threading
 from collections import defaultdict
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, call
 
 import pytest
 from pyinfra.api.arguments import CONNECTOR_ARGUMENT_KEYS, all_argument_meta
 from pyinfra.api.command import FileUploadCommand, StringCommand
 from pyinfra.api.config import Config
 from pyinfra.api.exceptions import ConnectError
-from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.facts.files import File
 from pyinfra.operations import files
 
 from primetime.converge.engine.joined_commands import MAX_COMMANDS, join, joined
 from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, MAX_INLINE_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
+from primetime.core import ssh
 from primetime.core.ssh.remote_shell import RemoteShell
 
 
@@ -113,26 +113,50 @@ def test_a_fact_stays_one_when_another_thread_s_fact_ends(connector: Any) -> Non
     assert (output.stdout_lines, connector._shell.ran) == (["b said"], ["a", "b"])
 
 
+@pytest.fixture
+def on_this_machine(connector: Any, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """A connector whose ssh is a shell of this machine."""
+
+    def command(config: str, node: str, line: str, options: Any = ()) -> list[str]:
+        return ["sh", "-c", line]
+
+    monkeypatch.setattr(ssh, "start_login", Mock())
+    monkeypatch.setattr(ssh, "command", command)
+    monkeypatch.setattr(ssh, "plain_command", command)
+    connector.host.name = "a"
+    connector.host.data = SimpleNamespace(ssh_config="config", get={}.get)
+    return connector
+
+
 @pytest.mark.parametrize(
-    ("message", "attempts"), [("SSH error (No existing session)", LOGIN_ATTEMPTS), ("Could not connect (timed out)", 1)]
+    ("message", "attempts"),
+    [("Connection timed out during banner exchange", LOGIN_ATTEMPTS), ("port 22: Connection timed out", 1)],
 )
-def test_only_a_busy_host_is_tried_again(
-    connector: Any, monkeypatch: pytest.MonkeyPatch, message: str, attempts: int
-) -> None:
-    tried = []
-
-    def connect(self: SSHConnector) -> None:
-        tried.append(self)
-        raise ConnectError(message)
-
-    monkeypatch.setattr(SSHConnector, "connect", connect)
-    with pytest.raises(ConnectError):
-        connector.connect()
-    assert len(tried) == attempts
+def test_only_a_busy_host_is_tried_again(on_this_machine, monkeypatch, message: str, attempts: int) -> None:
+    monkeypatch.setattr(ssh, "plain_command", Mock(return_value=["sh", "-c", f"echo {message} >&2; exit 255"]))
+    with pytest.raises(ConnectError, match=message):
+        on_this_machine.connect()
+    assert ssh.start_login.call_args_list == [call("config", "a", is_patient=True)] * attempts
 
 
-def test_systemd_reads_its_files_once_for_all_enabled_units(connector: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr(SSHConnector, "disconnect", lambda self: None)
+def test_the_shell_s_process_is_known_despite_a_greeting(on_this_machine, monkeypatch) -> None:
+    monkeypatch.setattr(ssh, "plain_command", lambda *_: ["sh", "-c", "printf 'Welcome to host 7'; exec sh"])
+    on_this_machine.connect()
+    _, output = on_this_machine.run_shell_command(StringCommand("echo $$"), **defaults())
+    on_this_machine.disconnect()
+    assert output.stdout_lines == [on_this_machine.shell_pid]
+
+
+@pytest.mark.parametrize(("is_guest", "printed"), [(True, "1"), (False, "")])
+def test_only_a_server_gets_the_variables_for_apt(on_this_machine, is_guest: bool, printed: str) -> None:
+    on_this_machine.host.data.get = {"is_guest": is_guest}.get
+    on_this_machine.connect()
+    _, output = on_this_machine.run_shell_command(StringCommand("echo $NEEDRESTART_SUSPEND"), **defaults())
+    on_this_machine.disconnect()
+    assert output.stdout_lines == [printed]
+
+
+def test_systemd_reads_its_files_once_for_all_enabled_units(connector: Any) -> None:
     for unit in ("primetime-a.service", "primetime-b.timer", "theirs.service"):
         connector.run_shell_command(StringCommand("systemctl", "enable", unit), **defaults())
     connector.run_shell_command(StringCommand("systemctl", "enable", "--now", "primetime-c.service"), **defaults())
@@ -147,8 +171,7 @@ def test_systemd_reads_its_files_once_for_all_enabled_units(connector: Any, monk
     ]
 
 
-def test_without_an_enabled_unit_nothing_is_read_again(connector: Any, monkeypatch: Any) -> None:
-    monkeypatch.setattr(SSHConnector, "disconnect", lambda self: None)
+def test_without_an_enabled_unit_nothing_is_read_again(connector: Any) -> None:
     connector.run_shell_command(StringCommand("systemctl", "start", "a.service"), **defaults())
     shell = connector._shell
     connector.disconnect()
@@ -210,11 +233,15 @@ def test_an_upload_to_a_full_disk_fails_with_the_cause(with_real_shell: Any) -> 
         with_real_shell.put_file(io.StringIO("text"), "/dev/full")
 
 
-def test_a_large_file_goes_whole_to_sftp(connector: Any) -> None:
-    content, sent = os.urandom(MAX_INLINE_BYTES + 2), []
-    connector.get_file_transfer_connection = lambda: SimpleNamespace(putfo=lambda file, _: sent.append(file.read()))
-    assert connector.put_file(io.BytesIO(content), "/large")
-    assert (sent, connector._shell.ran) == ([content], [])
+@pytest.mark.parametrize("is_path", [True, False])
+def test_a_large_file_goes_whole_through_a_session(on_this_machine: Any, tmp_path, is_path: bool) -> None:
+    content = os.urandom(MAX_INLINE_BYTES + 2)
+    (tmp_path / "source").write_bytes(content)
+    source = str(tmp_path / "source") if is_path else io.BytesIO(content)
+    assert on_this_machine.put_file(source, str(tmp_path / "it's large"))
+    assert ((tmp_path / "it's large").read_bytes(), on_this_machine._shell.ran) == (content, [])
+    with pytest.raises(OSError, match="No space left on device"):
+        on_this_machine.put_file(source, "/dev/full")
 
 
 def test_text_arrives_unchanged_whatever_a_shell_would_make_of_it(with_real_shell: Any, tmp_path) -> None:

@@ -168,7 +168,7 @@ def test_apt_installs_packages_on_ubuntu_but_not_on_fedora(monkeypatch: pytest.M
     [
         OSError(errno.ENOSPC, "No space left on device"),
         ValueError("tar: a: Cannot write: No space left on device"),
-        ValueError("OSError('size mismatch in put!  0 != 305',)"),
+        ValueError("OSError('cat: write error: Disk quota exceeded',)"),
     ],
 )
 def test_a_full_disk_is_recognised_in_messages_of_all_tools(error: Exception) -> None:
