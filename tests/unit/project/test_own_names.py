@@ -104,7 +104,7 @@ def test_a_name_that_primetime_lacks_leads_to_the_upgrade_steps(project, code):
 def test_a_missing_name_in_a_role_s_settings_leads_to_the_upgrade_steps(project):
     project.write("roles/trial/deploy.py", "")
     project.write("roles/trial/settings.py", "from primetime.machines.processes.setup import NodeSetup")
-    assert "help upgrade.md" in project.shell("python -m primetime check 2>&1", 3).stdout
+    assert "help upgrade.md" in project.shell("python -m primetime check 2>&1", 3, PYTHONPATH=str(REPO)).stdout
 
 
 def test_a_host_without_an_own_role_gets_sudo_if_the_project_s_deploy_needs_it(project):
