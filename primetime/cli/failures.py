@@ -3,7 +3,6 @@
 import errno
 import os
 import sys
-import traceback
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -92,6 +91,8 @@ def _next_step(number: int) -> str:
 
 def _unexpected(error: Exception, words: list[str], console: Console) -> int:
     """Report an unhandled exception, with its traceback in a log."""
+    import traceback  # imported here to keep `--help` fast
+
     text = traceback.format_exc()
     console.log = console.log or RunLog(next(iter(words), "none"), "fault", words)
     console.log.write(text)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import os
-import tempfile
 from pathlib import Path
 
 from primetime.core import program
@@ -41,6 +40,8 @@ def full_disk_hint() -> str:
 
 def _full() -> dict[str, int]:
     """Full places, with their free MB."""
+    import tempfile  # imported late: every command loads this module
+
     places = (cache(), STATE, home(), Path(tempfile.gettempdir()))
     free_by_place = {str(path): free_mb(path) for path in places}
     return {place: free for place, free in free_by_place.items() if free < FULL_MB}

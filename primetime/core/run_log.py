@@ -12,7 +12,6 @@ import os
 import re
 import time
 from collections.abc import Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -37,6 +36,8 @@ class RunLog:
     """The log of this run. Its file is created with the first work, so a rejected command leaves none."""
 
     def __init__(self, verb: str, topology: str, words: Sequence[str]) -> None:
+        from concurrent.futures import ThreadPoolExecutor  # imported late: every command loads this module
+
         self._began, now = time.monotonic(), datetime.now(UTC)
         stamp = f"{now:%Y%m%dT%H%M%S}.{now.microsecond // 1000:03}Z"
         self.path = folder() / f"{stamp}-{verb}-{topology}.log"
