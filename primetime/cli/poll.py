@@ -9,8 +9,7 @@ from primetime.cli.parser import reading
 from primetime.core import quantities, urgency
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
-from primetime.inventory.locator import locator_of
-from primetime.topology import load
+from primetime.inventory import early_logins
 
 MAX_GRACE_S = 3600
 _ACTIONS = {
@@ -67,11 +66,18 @@ def add(parser: argparse.ArgumentParser) -> None:
     actions["token"].add_argument("--revoke", action="store_true", help="revoke the show's tokens instead")
 
 
+def start_logins(arguments: argparse.Namespace) -> None:
+    early_logins.start(arguments.topology)
+
+
 def run(arguments: argparse.Namespace, console: Console) -> int:
+    from primetime.inventory.locator import locator_of  # these are imported during the logins
+    from primetime.topology import load
+
     topology = load(arguments.topology)
     with urgency.urgent() if arguments.action in ("open", "close") else nullcontext():
         locator_of(topology).start_lookup()
-        from primetime.cli import poll_actions  # the stores' clients are imported during the logins
+        from primetime.cli import poll_actions  # the stores' clients are imported during the surveys
 
         return poll_actions.run_action(topology, arguments, console)
 

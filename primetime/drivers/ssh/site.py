@@ -173,6 +173,7 @@ class Site:
 
     def start_surveys(self) -> None:
         """Ask all servers, without waiting for them. Only a command keeps the answers."""
+        in_parallel(partial(config_for, self.topology, self.login), self.servers)  # each first call runs `ssh -G`
         needs = host_knowledge.needs()
         self._start(self.servers, [server.name for server in self.in_groups(needs.groups if needs else ())])
 

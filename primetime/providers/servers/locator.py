@@ -9,6 +9,7 @@ from primetime.core import host_knowledge
 from primetime.core.errors import UsageError
 from primetime.drivers.ssh import site
 from primetime.drivers.ssh.login import config_for
+from primetime.inventory import early_logins
 from primetime.inventory.locator import Locator
 from primetime.inventory.model import HostAccess, HostsDown, Inventory, advice_for_down
 from primetime.inventory.servers_down import down_among, survey_named, why_down
@@ -48,6 +49,8 @@ class ServersLocator(Locator):
         located = {name: _access_to(host) for name, host in (declared | surveyed).items()}
         if len(down := down_among(topology, surveys)) == len(located):
             raise HostsDown(topology, down)
+        usable = [server.name for server in servers.servers if server.name not in down]
+        early_logins.remember_servers(topology.file, {name: located[name].ssh_config for name in usable})
         controllers, unsurveyed = topology.servers.controllers, frozenset(located.keys() - surveyed.keys())
         return Inventory(topology, located, str(topology.network), controllers, down=down, unsurveyed=unsurveyed)
 

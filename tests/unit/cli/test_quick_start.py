@@ -1,4 +1,4 @@
-"""`ssh`, `plan` and `check` import only what they use, and log in to local hosts before they validate the topology."""
+"""Commands import only what they use, and log in to the hosts before they validate the topology."""
 
 import json
 import os
@@ -11,6 +11,7 @@ import pytest
 
 from primetime.core.paths import child_environment
 from primetime.drivers.nspawn.state import NodeRecord
+from primetime.drivers.ssh.login import folder_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="local hosts need Linux")
 
@@ -49,6 +50,24 @@ for word; do
 done
 exec sleep 600
 """
+SERVERS = """\
+name: racks
+provider: ssh
+network: 192.0.2.0/24
+controllers: [192.0.2.1/32]
+shows: [quiz-20261121]
+groups:
+  redis: {roles: [redis], memory_mb: 384, hosts: [{address: 192.0.2.11}, {address: 192.0.2.12}]}
+"""
+# The same for servers. Each command there prints what a survey finds: only redis-1 is claimed.
+SERVERS_SSH = SSH.replace(
+    "case $* in\n",
+    """case $* in
+    -G*) echo "user root"; for word; do :; done; echo "hostname $word"; exit ;;
+    *" redis-1 -- "*) echo --primetime-output--
+        echo 'claim {"format": 1, "topology": "racks", "node": "redis-1", "is_released": false}'; exit ;;
+""",
+)
 
 
 @dataclass
@@ -117,6 +136,46 @@ def test_plan_logs_in_first_to_the_running_hosts_and_imports_no_driver(cluster: 
     assert "start redis-2" in seen.output
     assert (seen.early_logins, seen.calls.count("login")) == (["redis-1"], 1)
     assert {"libcloud", "http.client", "pyinfra"} & seen.modules == set()
+
+
+@pytest.mark.parametrize("words", [("status",), ("poll", "close", "quiz-20261121", "q1")])
+def test_the_commands_of_a_show_log_in_first(cluster: Path, words: tuple[str, ...]) -> None:
+    seen = run(cluster, *words, "-t", "swift.yml")
+    assert (seen.early_logins, seen.calls.count("login")) == (["redis-1"], 1), seen.output
+
+
+@pytest.fixture
+def servers(cluster: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The folder, with a topology of two servers that one command has asked."""
+    monkeypatch.setenv("PRIMETIME_HOME", str(cluster / "home"))
+    (cluster / "racks.yml").write_text(SERVERS)
+    (cluster / "bin/ssh").write_text(SERVERS_SSH)
+    seen = run(cluster, "status", "-t", "racks.yml")
+    assert (seen.early_logins, seen.calls.count("login")) == ([], 2), seen.output
+    (cluster / "calls").unlink()
+    return cluster
+
+
+def test_the_next_command_logs_in_first_to_the_claimed_servers_and_to_none_twice(servers: Path) -> None:
+    seen = run(servers, "status", "-t", "racks.yml")
+    assert (seen.early_logins, seen.calls.count("login")) == (["redis-1"], 2)
+
+
+def test_no_server_of_an_earlier_file_gets_a_login(servers: Path) -> None:
+    (servers / "racks.yml").write_text((servers / "racks.yml").read_text().replace(".11", ".13"))
+    seen = run(servers, "status", "-t", "racks.yml")
+    assert (seen.early_logins, seen.calls.count("login")) == ([], 2)
+
+
+def test_a_damaged_list_of_logins_only_costs_time(servers: Path) -> None:
+    (folder_of("racks") / "logins.json").write_text("[")
+    assert run(servers, "status", "-t", "racks.yml").early_logins == []
+    assert run(servers, "status", "-t", "racks.yml").early_logins == ["redis-1"]
+
+
+def test_help_imports_nothing_for_errors_and_logs(tmp_path: Path) -> None:
+    seen = run(tmp_path, "--help")
+    assert {"tempfile", "logging", "traceback", "primetime.topology"} & seen.modules == set()
 
 
 def test_a_comparison_of_two_files_logs_in_nowhere(cluster: Path) -> None:

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from primetime.cli import status
+from primetime.cli import status_report
 from primetime.health.units import Unit
 from primetime.inventory import service_health
 from primetime.inventory.service_health import Health
@@ -39,7 +39,7 @@ def test_the_next_step_fits_the_state_of_a_unit(firewall: str, redis: str, text:
     faults = tuple(service_health._unit_faults(UNITS, [], seen))
     health = Health(topology.in_group("redis")[0], faults=faults)
     console = Mock()
-    status._print_repairs(console, topology, [health])
+    status_report._print_repairs(console, topology, [health])
     lines = [call.args[0] for call in console.print.call_args_list]
     assert str(health) == text
     assert [line.replace("bin/", "") for line in lines if line.startswith("next:")] == steps

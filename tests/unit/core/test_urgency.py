@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from primetime.cli import _parser, status
+from primetime.cli import _parser, status, status_report
 from primetime.core import ssh, urgency
 from primetime.core.files import write_text
 from primetime.core.ssh import logins as ssh_logins
@@ -85,7 +85,7 @@ def test_status_answers_before_a_late_login_ends_but_exits_by_it(logins, monkeyp
         printed.touch()
         return Status(inventory=None, is_complete=is_up, lines=[], details={})
 
-    monkeypatch.setattr(status, "status", look)
+    monkeypatch.setattr(status_report, "status", look)
     words = ["status", "-t", "demo"]
     assert status.run(_parser(words).parse_args(words), Console()) == code
 

@@ -37,7 +37,7 @@ def test_a_user_s_program_keeps_the_deployments_of_libcloud() -> None:
 
 
 def test_the_commands_of_an_incident_load_no_checks_or_templates() -> None:
-    assert not {"primetime.verify", "jinja2"} & loaded_by("primetime.cli.status, primetime.cli.poll_actions")
+    assert not {"primetime.verify", "jinja2"} & loaded_by("primetime.cli.status_report, primetime.cli.poll_actions")
 
 
 def test_a_poll_begins_its_logins_without_the_clients_of_the_stores() -> None:
