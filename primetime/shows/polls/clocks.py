@@ -93,9 +93,14 @@ class CollectorClocks:
             threading.Thread(target=self._ask, args=(node,), daemon=True).start()
 
     def agree_with(self, client: redis.Redis | None) -> Clocks:
-        """Ask Redis too, and return the cluster's time. Clocks that do not answer in time are left out."""
-        of_redis, answers = _measure(partial(_redis_time, client)) if client else None, self._wait()
+        """Return the cluster's time. Clocks that do not answer in time are left out.
+
+        Redis is only asked if a collector differs from this machine, because it cannot outvote all other clocks.
+        """
+        answers = self._wait()
         offsets = {node: answers[node][0] for node in self._collectors if node in answers}
+        is_disputed = any(offset.beyond(0) for offset in offsets.values())
+        of_redis = _measure(partial(_redis_time, client)) if client and is_disputed else None
         clocks = agree(offsets, [of_redis[0]] if of_redis else [])
         return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
 

@@ -38,7 +38,8 @@ def loaded(inventory: Inventory, show: str, timeout_s: float) -> Iterator[Stores
         stores.load()
         if stores.copies.get(HBASE) == {}:  # its table may not exist
             with stores.recording_failure(HBASE):
-                upgrade_tables(stores.hbase)
+                if not stores.hbase.has_table(in_hbase.TABLE):
+                    upgrade_tables(stores.hbase)
         yield stores
 
 

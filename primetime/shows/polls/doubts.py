@@ -177,8 +177,11 @@ def check_stated_time(stores: Stores, poll: Poll, kind: str, order: Order, broad
 
 def check_live_counts(stores: Stores, poll: Poll) -> str | None:
     """The warning if unverified votes could change the winner, by the live counts."""
-    votes, unverified = (_read_live(stores, poll, verified=kind) for kind in (True, False))
-    is_doubtful = votes and unverified and Tally(votes).could_change_with(unverified)
+    unverified = _read_live(stores, poll, verified=False)
+    if not (unverified and any(unverified.values())):
+        return None
+    votes = _read_live(stores, poll, verified=True)
+    is_doubtful = votes and Tally(votes).could_change_with(unverified)
     return unverified_warning(unverified) if is_doubtful else None
 
 

@@ -96,7 +96,7 @@ class Stores:
         with self.recording_failure(HBASE):
             if not new.keys() & in_hbase.read(self.hbase, self.show).keys():  # version 0.4.0 claims no revision
                 in_hbase.add_unless(self.hbase, new | claim, key)
-            self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
+            self.copies[HBASE] = in_hbase.read_again(self.hbase, self.show)
             if not (new | claim).keys() & self.copies[HBASE].keys():
                 raise PrimetimeError(_HIDDEN_RECORD_ERROR)
         self.require_hbase()
@@ -131,7 +131,7 @@ class Stores:
         if missing := self._missing(HBASE, records):
             with self.recording_failure(HBASE):
                 in_hbase.add(self.hbase, missing)
-                self.copies[HBASE] = in_hbase.read(self.hbase, self.show)
+                self.copies[HBASE] = in_hbase.read_again(self.hbase, self.show)
                 if self._missing(HBASE, records).keys() - self.copies[HBASE].keys():
                     raise PrimetimeError(_HIDDEN_RECORD_ERROR)
         if new:

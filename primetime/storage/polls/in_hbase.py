@@ -22,8 +22,11 @@ _VERSION = b"version"  # a row, and its cell
 
 def read(hbase: Hbase, show: str = "") -> Records:
     """Return the records of one show, or of all. A store of version 0.3.0 has no such table, and so no records."""
-    if not hbase.has_table(TABLE):
-        return {}
+    return read_again(hbase, show) if hbase.has_table(TABLE) else {}
+
+
+def read_again(hbase: Hbase, show: str = "") -> Records:
+    """Like `read` in one round trip, for a caller that has just used the table."""
     cells = hbase.scan_few(TABLE, *_rows(f"{_RECORD}{show}:")) if show else _scan(hbase, _RECORD)
     records = {}
     for row, name, value, _ in cells:

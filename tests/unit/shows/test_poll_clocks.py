@@ -1,6 +1,8 @@
 """The majority of clocks decides when a poll closes, and which collector is named."""
 
 import threading
+import time
+from unittest.mock import Mock
 
 import pytest
 
@@ -23,6 +25,20 @@ RIGHT, AHEAD, SLOW_ANSWER = Offset(-3, 4), Offset(60_000, 60_005), Offset(-1400,
 )
 def test_one_wrong_clock_does_not_move_the_time(collectors, redis, wanted):
     assert agree(collectors, redis) == wanted
+
+
+@pytest.mark.parametrize("redis_ms", [-60_000, -700, -400, 0, 400, 700, 60_000])
+@pytest.mark.parametrize("collectors", [{}, {"c1": RIGHT}, {"c1": RIGHT, "c2": SLOW_ANSWER}, {"c1": Offset(0, 900)}])
+def test_redis_cannot_outvote_collectors_that_agree_with_this_machine(collectors, redis_ms):
+    assert agree(collectors, [Offset(redis_ms, redis_ms + 5)]) == agree(collectors) == Clocks()
+
+
+@pytest.mark.parametrize(("ahead_ms", "requests"), [(0, 0), (60_000, 1)])
+def test_redis_is_asked_only_if_a_collector_differs(monkeypatch, ahead_ms, requests):
+    monkeypatch.setattr(clocks, "_collector_time", lambda *_: clocks._Reading(Clocks(ahead_ms).now_ms(), 1))
+    client = Mock(time=Mock(side_effect=lambda: divmod(time.time_ns() // 1000, 1_000_000)))
+    assert clocks.CollectorClocks({"c1": ("collector", 1)}).agree_with(client).ahead_ms == 0
+    assert client.time.call_count == requests
 
 
 def test_a_login_that_hangs_is_not_waited_for(monkeypatch):

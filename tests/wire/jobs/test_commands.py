@@ -189,7 +189,7 @@ def test_few_requests_precede_the_answer_of_a_closing_and_of_a_result(cluster, m
     for action in ("close", "result"):
         requests.clear()
         run(cluster, THERE, "poll", action, "quiz-20261114", THERE)
-    assert before_answer == [{"gateway": 6, "Redis": 4}, {"gateway": 2, "Redis": 3, "job": 5}]
+    assert before_answer == [{"gateway": 5, "Redis": 3}, {"gateway": 2, "Redis": 2, "job": 5}]
 
 
 def test_an_erasure_is_equal(cluster, monkeypatch):
