@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Sequence
 from contextlib import suppress
+from typing import Any
 
 import redis
 
@@ -23,7 +25,23 @@ BATCH_VOTERS = 5000  # voters
 
 def read(client: redis.Redis, poll: Poll, *, verified: bool = True) -> dict[str, int]:
     """Choice → votes, of the poll's latest round. Raises Redis' errors."""
-    counts = client.hmget(vote_keys(poll.show, poll.name, verified)[1], list(poll.spec.choices))
+    return _by_choice(poll, _ask(client, poll, verified))
+
+
+def read_all(client: redis.Redis, polls: Sequence[Poll]) -> dict[str, dict[str, int]]:
+    """The verified votes of several polls by their names, in one round trip."""
+    with client.pipeline(transaction=False) as pipeline:
+        for poll in polls:
+            _ask(pipeline, poll, verified=True)
+        answers = pipeline.execute()
+    return {poll.name: _by_choice(poll, counts) for poll, counts in zip(polls, answers, strict=True)}
+
+
+def _ask(client: redis.Redis, poll: Poll, verified: bool) -> Any:
+    return client.hmget(vote_keys(poll.show, poll.name, verified)[1], list(poll.spec.choices))
+
+
+def _by_choice(poll: Poll, counts: Sequence[str | None]) -> dict[str, int]:
     return {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
 
 

@@ -69,6 +69,7 @@ class Order:
     detail: str = ""
     warnings: tuple[str, ...] = ()
     question: Question | None = None
+    recorded: Poll | None = None  # after an opening or a closing
     outcome: str = ""
     exit_code: int = 0
 
@@ -167,6 +168,7 @@ class Orders:
         control = PollControl(lambda: readings.inventory, readings.show, wish.poll, number=wish.round)
 
         def announce(poll: Poll) -> None:
+            order.recorded = poll
             order.outcome = _describe_marks(poll)
             order.finish(DONE)
 

@@ -153,10 +153,7 @@ class Readings:
 
 
 def _read_live(stores: Stores, polls: dict[str, Poll]) -> dict[str, dict[str, int]]:
-    counts = {}
     if stores.client and REDIS not in stores.failures:
         with suppress(PrimetimeError, redis.RedisError):
-            for name, poll in polls.items():
-                if not poll.result:
-                    counts[name] = live_counts.read(stores.client, poll)
-    return counts
+            return live_counts.read_all(stores.client, [poll for poll in polls.values() if not poll.result])
+    return {}

@@ -67,9 +67,11 @@ def _verdict(readings: Readings) -> dict[str, Any]:
 
 
 def _poll(poll: Poll, live: dict[str, int] | None, link: Link, orders: list[Order]) -> dict[str, Any]:
+    order = _last_order(poll, orders)
+    if order and order.recorded and _is_unread(poll, order) and _keeps_live_counts(order, live):
+        poll = order.recorded  # the next reading may take a second
     poll_state = poll.state(time.time_ns() // 1_000_000)
     votes = poll.result.tally.votes if poll.result else live
-    order = _last_order(poll, orders)
     return {
         "name": poll.name,
         "question": poll.spec.question,
@@ -120,13 +122,23 @@ def _has_effect(poll: Poll, order: Order) -> bool:
     return poll.round > wish.round if wish.action == "again" else getattr(poll, _RECORDED[wish.action]) is not None
 
 
+def _is_unread(poll: Poll, order: Order) -> bool:
+    is_recent = time.monotonic() - order.finished_s < POLLS_VALID_S
+    return order.state == DONE and is_recent and not _has_effect(poll, order)
+
+
+def _keeps_live_counts(order: Order, live: dict[str, int] | None) -> bool:
+    """Whether the counts from before an order still fit. An opening deletes them, and may change the choices."""
+    if not (order.recorded and live and live.keys() == order.recorded.spec.choices.keys()):
+        return False
+    return order.wish.action == "close" or not any(live.values())
+
+
 def _order(poll: Poll, order: Order) -> dict[str, Any]:
     """An order counts as running until the poll shows its effect, so that its button does not return for a moment."""
-    is_recent = time.monotonic() - order.finished_s < POLLS_VALID_S
-    is_unread = order.state == DONE and is_recent and not _has_effect(poll, order)
     return {
         "action": order.wish.action,
-        "state": RUNNING if is_unread else order.state,
+        "state": RUNNING if _is_unread(poll, order) else order.state,
         "detail": order.detail,
         "warnings": order.warnings,
     }

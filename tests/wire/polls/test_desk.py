@@ -20,7 +20,7 @@ from primetime.core.paths import home
 from primetime.shows.polls import lifecycle
 from primetime.shows.polls.clocks import TOLERANCE_MS
 from primetime.shows.vote_flow import Step
-from primetime.stage.desk import links, orders, readings, session
+from primetime.stage.desk import links, orders, readings, session, view
 from primetime.storage.hbase import HbaseUnavailable
 from primetime.storage.polls import in_hbase
 from primetime.topology import load
@@ -265,6 +265,44 @@ def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(st
     monkeypatch.setattr(in_hbase, "read", Mock(side_effect=HbaseUnavailable("the gateway does not answer")))
     wait_for(lambda: "no store for polls answers" in str(anna.state()["problems"]), "the desk names the outage")
     assert anna.poll()["actions"] and not anna.state()["are_polls_current"]
+
+
+@pytest.fixture
+def stop_reading(monkeypatch):
+    """A function after which the desk keeps the polls that it has read."""
+    read = readings.Readings._read_polls
+    is_stopping, has_stopped = threading.Event(), threading.Event()
+
+    def read_or_repeat(self):
+        if not is_stopping.is_set():
+            return read(self)
+        has_stopped.set()
+        return self.polls.last
+
+    def stop():
+        is_stopping.set()
+        wait_for(has_stopped.is_set, "the last reading has ended")
+
+    monkeypatch.setattr(readings.Readings, "_read_polls", read_or_repeat)
+    monkeypatch.setattr(view, "POLLS_VALID_S", stretch(TIMEOUT_S))
+    return stop
+
+
+def test_a_producer_sees_an_opening_before_the_next_reading(stop_reading, studio, anna):
+    anna.sees(state="unopened", total=0)
+    stop_reading()
+    studio.order(anna, "open")
+    poll = anna.poll()
+    assert (poll["state"], poll["order"]["state"], poll["total"]) == ("open", "done", 0)
+
+
+def test_an_opening_shows_no_votes_that_it_has_left_out(stop_reading, studio, anna):
+    vote(studio, early="a")
+    anna.sees(state="unopened", total=1)
+    stop_reading()
+    studio.order(anna, "open")
+    poll = anna.poll()
+    assert (poll["state"], poll["order"]["state"]) == ("unopened", "running")
 
 
 def test_an_answer_that_is_too_old_counts_as_none():

@@ -4,6 +4,8 @@ import { draw, titleOf } from "./draw.js"
 import { byId, t, text } from "./texts.js"
 
 const EVERY_MS = 500
+const HURRIED_MS = 50 // right after an order, so that its effect appears at once
+const HURRY_FOR_MS = 1500
 const TIMEOUT_MS = 5000
 const SETTLE_MS = 700 // a dialog takes no yes so soon, or a double click could give it
 const headers = { authorization: `Bearer ${encodeURIComponent(location.hash.slice(1))}` }
@@ -12,12 +14,15 @@ let state = null
 let isCurrent = false
 let wish = null // of the dialog that confirms it
 let asked = null // the id of the last question
+let hurriedUntil = 0
+let pause = null // the timer of the next request, unless one is under way
 
 const request = (path, options) => fetch(path, { headers, signal: AbortSignal.timeout(TIMEOUT_MS), ...options })
 const post = (path, body) => request(path, { method: "POST", body: JSON.stringify(body) })
 const pollNamed = (name) => state?.polls?.find((poll) => poll.name === name)
 
 async function follow() {
+  pause = null
   let problem = ""
   try {
     const response = await request("/state")
@@ -30,10 +35,18 @@ async function follow() {
   } catch {
     problem = t("desk.no_desk")
   }
-  setTimeout(follow, state ? EVERY_MS : 4 * EVERY_MS)
+  const usualMs = state ? EVERY_MS : 4 * EVERY_MS
+  pause = setTimeout(follow, performance.now() < hurriedUntil ? HURRIED_MS : usualMs)
   isCurrent = !problem
   text("contact", problem)
   redraw()
+}
+
+function hurry() {
+  hurriedUntil = performance.now() + HURRY_FOR_MS
+  if (pause === null) return
+  clearTimeout(pause)
+  pause = setTimeout(follow, HURRIED_MS)
 }
 
 function redraw() {
@@ -79,6 +92,7 @@ async function send() {
   const poll = pollNamed(wish.poll)
   const grace = wish.action === "close" ? { grace_s: Number(byId("grace").value) } : {}
   const sent = post("/orders", { ...wish, ...grace })
+  hurry()
   note(poll, "")
   try {
     const response = await sent
@@ -100,6 +114,7 @@ function showQuestion(question) {
 function answer(yes) {
   byId("question").close()
   post("/answers", { question: asked, yes }).catch(() => (asked = null)) // it appears again if the answer was lost
+  hurry()
 }
 
 async function download(poll, file) {
