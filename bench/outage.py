@@ -2,7 +2,8 @@
 
 Both revisions ask the same hosts at the same time, since they mostly wait. Exits with 3 if a goal is missed.
 Hosts need root. As processes, the demo has no ssh, no monitoring and no `show ready`.
-With `--provider ssh`, each revision gets five servers behind a slow link, and they take turns.
+With `--provider ssh`, each revision gets five servers behind a slow link, and they take turns. The commands and
+the desk are also compared with a plain ssh login there, which needs no revision.
 """
 
 import argparse
@@ -94,20 +95,23 @@ def measure(side: Side, old: Path, limit_s: float, has_hosts: bool) -> Iterator[
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench outage", description=__doc__)
-    parser.add_argument("revision", help="the revision to compare with")
+    parser.add_argument("revision", nargs="?", help="the revision to compare with; optional with --provider ssh")
     parser.add_argument("--limit", type=float, default=400, metavar="SECONDS", help="for each command (default: 400)")
     parser.add_argument("--provider", choices=("nspawn", "processes", "ssh"), default="nspawn", help="default: nspawn")
     options = parser.parse_args()
+    if not (options.revision or options.provider == "ssh"):
+        parser.error("name a revision")
     if has_hosts := options.provider != "processes":
         prerequisites.require_root("bench outage")
     polls = {f"{side}{number}": ["a", "b"] for side in ("old", "new") for number in range(len(FAULTS))}
     polls["first"] = ["a", "b"]
     with (
         tempfile.TemporaryDirectory(prefix="primetime-bench-") as scratch,
-        revision(options.revision, Path(scratch)) as old,
+        revision(options.revision, Path(scratch)) if options.revision else nullcontext() as old,
     ):
         if options.provider == "ssh":
             sys.exit(outage_servers.run(old, options.revision, Path(scratch), options.limit))
+        assert old
         settings = yaml.safe_load((old / "inventories/demo.yml").read_text())["settings"]  # it may not know today's
         side = Side("outage", REPO, Path(scratch), polls=polls, settings=settings, provider=options.provider)
         try:

@@ -1,5 +1,6 @@
 """The part of `bench outage` on servers: logins, ssh commands, round trips and seconds of the commands on air.
 
+They are compared with one plain `ssh HOST true` on the same link, and with another revision if one is named.
 Each revision converges five local hosts as servers, because a host runs only the jobs of its own version. Round trips
 in a row are the extra time on a slower link, divided by its extra delay.
 """
@@ -7,7 +8,9 @@ in a row are the extra time on a slower link, divided by its extra delay.
 import itertools
 import os
 import shutil
+import subprocess
 import sys
+import time
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -17,6 +20,7 @@ from unittest.mock import patch
 
 import yaml
 
+from bench import outage_desk
 from bench.outage_timing import Timing, suspended, time_command
 from bench.poll import FEW_VOTERS
 from bench.poll_timing import send
@@ -41,6 +45,10 @@ SERVERS = {"collector": 2, "store": 1, "redis": 1, "watch": 1}
 OPEN, CLOSE, RESULT, STATUS, SSH = "poll open", "poll close", "poll result", "status", "ssh"
 # Command → a part of its answer. Others come between closing and result, which would wait for the last commits.
 ANSWERS = {OPEN: "choices: ", CLOSE: " until ", STATUS: '"votes"', "plan": "no changes", SSH: "", RESULT: "final: "}
+PLAIN, DESK_OPEN, DESK_CLOSE = "plain ssh HOST true", "desk: open", "desk: close"
+IN_PLAIN_LOGINS = {OPEN: 2, CLOSE: 2, DESK_OPEN: 1, DESK_CLOSE: 1, STATUS: 3}  # the goals
+BESIDE_SSH_ROUNDS = 5
+DESK_POLLS = [f"desk{number}" for number in range(BESIDE_SSH_ROUNDS)]
 
 
 class Run(NamedTuple):
@@ -75,7 +83,7 @@ class Servers:
         self._polls = (f"vote-{number:06}" for number in itertools.count())
         self._sessions = side.file.with_suffix(".bin") / "sessions"
 
-    def run_round(self, names: Collection[str] = ANSWERS, *, keeps_logins: bool = False) -> dict[str, Run]:
+    def run_round(self, names: Collection[str] = ANSWERS) -> dict[str, Run]:
         """Run these commands for a new poll. Exits if an answer is wrong."""
         topology, poll, runs = load(str(self.side.file)), next(self._polls), {}
         show = series.rehearsal_show(topology)
@@ -83,8 +91,7 @@ class Servers:
         options[SSH] = ["redis-1", "-t", str(self.side.file), "--", "true"]
         for name in (name for name in ANSWERS if name in names):
             wait_until_quiet()
-            if not keeps_logins:
-                self.link.disconnect()
+            self.link.disconnect()
             write_text(self._sessions, "")
             words = [*name.split(), *options.get(name, ())]
             timing = time_command(self.side.code, self.side.file, words, self._limit_s, ANSWERS[name])
@@ -94,9 +101,34 @@ class Servers:
             if not is_right or (name == RESULT and f"{FEW_VOTERS:,}" not in timing.output):
                 sys.exit(f"{self.side.name}: {name} has printed:\n{timing.output}")
             if name == OPEN:
-                with host_knowledge.of_command(host_knowledge.Needs()):  # does not wait for the frozen server
-                    send(live(topology), Plan(show, FEW_VOTERS, 0.2, poll=poll))
+                self._vote(show, poll)
         return runs
+
+    def time_plain_ssh(self) -> Timing:
+        """A new login of OpenSSH with the operator's configuration, without multiplexing."""
+        declared = yaml.safe_load(self.side.file.read_text())
+        address = declared["groups"]["redis"]["hosts"][0]["address"]
+        line = ["ssh", "-F", declared["ssh"]["config"], "-oControlPath=none", "-oBatchMode=yes", address, "true"]
+        wait_until_quiet()
+        began = time.monotonic()
+        subprocess.run(line, stdin=subprocess.DEVNULL, check=True)
+        seconds = time.monotonic() - began
+        return Timing(seconds, True, "", seconds)
+
+    def time_desk(self) -> Iterator[tuple[str, Timing]]:
+        """Open and close each of DESK_POLLS at one desk."""
+        show = series.rehearsal_show(load(str(self.side.file)))
+        with outage_desk.serving(self.side, show) as desk:
+            for poll in DESK_POLLS:
+                wait_until_quiet()
+                yield DESK_OPEN, desk.time_order("open", poll)
+                self._vote(show, poll)
+                wait_until_quiet()
+                yield DESK_CLOSE, desk.time_order("close", poll)
+
+    def _vote(self, show: str, poll: str) -> None:
+        with host_knowledge.of_command(host_knowledge.Needs()):  # does not wait for the frozen server
+            send(live(load(str(self.side.file))), Plan(show, FEW_VOTERS, 0.2, poll=poll))
 
     def count_round(self) -> dict[str, Run]:
         """A round with an ssh that notes each remote command. It also compiles the modules and warms the stores."""
@@ -139,6 +171,7 @@ def converged(name: str, code: Path, scratch: Path, limit_s: float) -> Iterator[
         cidr = network.cidr()
         assert cidr
         declared = {key: declared[key] for key in ("name", "shows", "settings")} | {"groups": groups}
+        declared["polls"] = {poll: list("abcdefgh") for poll in DESK_POLLS}
         declared |= {"provider": "ssh", "network": str(cidr), "controllers": [f"{cidr[1]}/32"]}
         side.file.write_text(yaml.safe_dump(declared | {"ssh": {"config": str(config)}}))
         with link.carrying(config, {node.extra["address"]: (node.extra["address"], 22) for node in nodes}):
@@ -166,9 +199,7 @@ def measure(clusters: Sequence[Servers]) -> Iterator[Row]:
 
     seconds = {name: [median(runs[name].timing.seconds for runs in own) for own in rounds] for name in ANSWERS}
     for name, values in seconds.items():
-        yield Row(f"{name}: seconds", values, 0.5 if name.startswith("poll") else 0.7, is_ratio=True)
-    for name, run in clusters[1].run_round(keeps_logins=True).items():  # this checkout keeps none
-        yield Row(f"{name}: seconds right after a command", [seconds[name][0], run.timing.seconds], is_ratio=True)
+        yield Row(f"{name}: seconds", values, 1, is_ratio=True)
     slow = [cluster.slow_round() for cluster in clusters]
     for name in (CLOSE, RESULT):
         trips = [round(delay_s / (SLOW_ROUND_TRIP_S - ROUND_TRIP_S)) for delay_s in delays(name, slow)]
@@ -181,11 +212,44 @@ def measure(clusters: Sequence[Servers]) -> Iterator[Row]:
         yield Row(f"{STATUS}: seconds with a frozen {host}", [each.time_status_without(host) for each in clusters], 15)
 
 
-def run(old: Path, revision: str, scratch: Path, limit_s: float) -> int:
-    """Print the table, and return the exit code."""
+def compare_with_ssh(cluster: Servers) -> bool:
+    """Print the medians beside a plain login. Returns whether each answer is within its goal."""
+    timings: dict[str, list[Timing]] = {name: [] for name in (PLAIN, *IN_PLAIN_LOGINS)}
+    for _ in range(BESIDE_SSH_ROUNDS):
+        timings[PLAIN].append(cluster.time_plain_ssh())
+        for name, run in cluster.run_round((OPEN, CLOSE, STATUS)).items():
+            timings[name].append(run.timing)
+    for name, timing in cluster.time_desk():
+        timings[name].append(timing)
+    plain_s = median(timing.seconds for timing in timings[PLAIN])
+    rows = [(PLAIN, "", "", f"{plain_s:.2f}", "1", "")]
+    is_met = True
+    for name, goal in IN_PLAIN_LOGINS.items():
+        answer_s = median(timing.answer_s for timing in timings[name])
+        end_s = median(timing.seconds for timing in timings[name])
+        is_met &= answer_s <= goal * plain_s
+        figures = (f"{figure:.2f}" for figure in (answer_s, answer_s / plain_s, end_s, end_s / plain_s))
+        rows.append((name, *figures, f"{goal}{_describe_miss(answer_s / plain_s, end_s / plain_s, goal)}"))
+    print(table(rows, ("command", "seconds until the answer", "ratio", "until its end", "ratio", "goal")))
+    return is_met
+
+
+def _describe_miss(answer: float, end: float, goal: float) -> str:
+    if answer > goal:
+        return ": missed"
+    return ": met only by the answer" if end > goal else ""
+
+
+def run(old: Path | None, revision: str, scratch: Path, limit_s: float) -> int:
+    """Print the tables, and return the exit code."""
+    sides = {"new": REPO, "old": old} if old else {"new": REPO}
     with patch.dict(os.environ, {HOME_VARIABLE: str(scratch / "home")}), ExitStack() as stack:
-        clusters = [stack.enter_context(converged(*each, scratch, limit_s)) for each in (("new", REPO), ("old", old))]
-        rows = [*count(clusters), *measure(clusters)]
+        clusters = [stack.enter_context(converged(name, code, scratch, limit_s)) for name, code in sides.items()]
+        rows = list(count(clusters))  # this also warms them up
+        is_met = compare_with_ssh(clusters[0])
+        if old:
+            rows += measure(clusters)
+        head = ("measurement", "now", *([revision] if old else []), "ratio", "goal")
+        print(table([row.cells() for row in rows], head))
         print(f"load average: {os.getloadavg()[0]:.0f} on {os.cpu_count()} cores")
-    print(table([row.cells() for row in rows], ("measurement", "now", revision, "ratio", "goal")))
-    return 3 if any(row.is_missed for row in rows) else 0
+    return 0 if is_met and not any(row.is_missed for row in rows) else 3

@@ -33,7 +33,7 @@ class Link:
         self.connections: list[asyncio.StreamWriter] = []  # one for each login since `disconnect`
 
     def disconnect(self) -> None:
-        """End all logins, also those that an earlier revision keeps open between its commands."""
+        """End all logins, so that the next command begins without any."""
         while self.connections:
             with suppress(OSError):
                 self.connections.pop().get_extra_info("socket").shutdown(socket.SHUT_RDWR)
