@@ -33,7 +33,7 @@ class Air:
     """The reasons why a cluster must not be interrupted now."""
 
     shows: Sequence[Broadcast] = ()
-    polls: Sequence[str] = ()  # the open ones that gain votes, as in "poll final of quiz"
+    polls: tuple[str, ...] = ()  # the open ones that gain votes, as in "poll final of quiz"
     frozen: Sequence[str] = ()  # AWS's names of groups
 
 
@@ -56,7 +56,7 @@ def read(
         frozen = sorted(concerned.intersection(frozen))
     if frozen:
         return Air(frozen=frozen)
-    return Air(polls=[poll.name for poll in _find_live_polls(provider.topology) if poll.show not in invented])
+    return Air(polls=tuple(poll.name for poll in _find_live_polls(provider.topology) if poll.show not in invented))
 
 
 def shows_within(topology: Topology, period: timedelta) -> list[Broadcast]:
