@@ -1,0 +1,242 @@
+"""Each part of each condition in the guard's rules. They are pure functions, so no cluster is needed."""
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+import yaml
+
+from primetime.core import confirmation, notices
+from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem
+from primetime.core.refusals import OtherCluster, Unanswered
+from primetime.inventory.records.guard_record import DamagedRecord, GuardRecord
+from primetime.topology import parse
+from primetime.topology.shows.schedule import broadcasts
+from primetime.workflows.commands import POLICIES
+from primetime.workflows.guards import objections, rules
+from primetime.workflows.guards.air import Air
+from primetime.workflows.guards.objections import Level, Objection
+from primetime.workflows.guards.situation import Lag, Situation
+from primetime.workflows.policy import Overrides
+from tests.support.guarded_cluster import declaration
+
+SHOW = {"name": "quiz", "start": "2030-01-05 20:00", "time_zone": "UTC", "lasts": "1h", "updates": 10, "within": "5s"}
+WISH = parse(yaml.safe_dump(declaration("nspawn")), "cluster.yml")
+TIMED = parse(yaml.safe_dump(declaration("nspawn") | {"shows": [SHOW]}), "cluster.yml")
+RECORD = GuardRecord.declared_by(WISH)
+DEMO = replace(RECORD, is_demo=True)
+HOTFIX = Overrides(hotfix=True)
+ALLOW_BEHIND = Overrides(allow_behind=True)
+
+OWNER = OtherCluster("another file has created it")
+UNREADABLE = PrimetimeError("denied")
+DAMAGED = DamagedRecord("damaged")
+LACKING = Problem("it lacks a change", "pull")
+BEHIND = Lag(lacking=LACKING, is_behind=True)
+OUTDATED = replace(BEHIND, outdated_keys=("shows",))
+FOREIGN_EDIT = Lag(lacking=LACKING, undoes_foreign_edit=True)
+READMITS = Lag(readmission="admit the revoked key of second", outdated_keys=("operators",))
+LIVE_POLL = {"harm": "stop it", "air": Air(polls=["poll final of quiz"])}
+
+
+def situation(action, **known):
+    policy = POLICIES[action]
+    usual = {"wish": WISH, "record": None if "read_error" in known else RECORD}
+    checks_checkout = policy.applies_checkout or action == "app deploy"
+    return Situation(action=action, policy=policy, **usual | {"checks_checkout": checks_checkout} | known)
+
+
+def levels(action, **known):
+    return " ".join(each.level.name for each in rules.objections(situation(action, **known)))
+
+
+@pytest.mark.parametrize(
+    ("action", "by_variable", "by_owner"),
+    [
+        ("up", "ASK", "REFUSE"),
+        ("up --prepare", "ASK", "REFUSE"),
+        ("demo", "ASK", "REFUSE"),
+        ("converge", "ASK", "ASK"),
+        ("down", "REFUSE", "REFUSE"),
+        ("forget", "REFUSE", "REFUSE"),
+        ("poll close", "WARN", "WARN"),
+    ],
+)
+def test_a_doubt_about_the_cluster_weighs_as_much_as_the_action(action, by_variable, by_owner):
+    assert levels(action) == ""
+    assert levels(action, empty_variables=("PRIMETIME_HOME",)) == by_variable
+    assert levels(action, other_owner=OWNER) == by_owner
+
+
+@pytest.mark.parametrize(
+    ("action", "known", "expected"),
+    [
+        ("converge", {"record": DEMO}, "WARN"),
+        ("down", {"record": DEMO}, "REFUSE"),
+        ("converge", {"record": DEMO, "wish": TIMED}, "ASK"),
+        ("converge", {"record": RECORD, "creates_demo": True}, "ASK"),
+        ("converge", {"record": None, "creates_demo": True}, "WARN"),
+        ("converge", {"record": None}, "ASK"),
+        ("converge", {"read_error": DAMAGED, "creates_demo": True}, "ASK ASK"),
+    ],
+)
+def test_only_a_known_demo_gets_a_warning_for_a_question(action, known, expected):
+    assert levels(action, other_owner=OWNER, **known) == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "error", "overrides", "expected"),
+    [
+        ("down", DAMAGED, HOTFIX, "REFUSE"),
+        ("converge", DAMAGED, Overrides(), "ASK"),
+        ("maintain", DAMAGED, Overrides(), "WARN"),
+        ("converge", UNREADABLE, Overrides(), "REFUSE"),
+        ("converge", UNREADABLE, HOTFIX, "REFUSE"),
+        ("app deploy", UNREADABLE, Overrides(), "REFUSE"),
+        ("app deploy", UNREADABLE, HOTFIX, "WARN"),
+        ("maintain", UNREADABLE, Overrides(), "WARN"),
+        ("converge", NotAsDeclared("no server answers"), Overrides(), "WARN"),
+    ],
+)
+def test_without_the_record_nothing_is_destroyed_or_applied(action, error, overrides, expected):
+    assert levels(action, read_error=error, overrides=overrides) == expected
+
+
+@pytest.mark.parametrize("known", [{"wish": WISH}, {"record": RECORD}])
+@pytest.mark.parametrize(("action", "expected"), [("down", "REFUSE"), ("down --keep-data", "")])
+def test_file_and_record_each_protect_the_data(action, known, expected):
+    protecting = {name: replace(value, protect_data=True) for name, value in known.items()}
+    assert levels(action, **protecting) == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "known", "expected"),
+    [
+        ("down", {}, "REFUSE"),
+        ("down", {"overrides": Overrides(during_show=True)}, ""),
+        ("down", {"record": DEMO}, ""),
+        ("down", {"harm": ""}, ""),
+        ("down", {"air": None}, ""),
+        ("down", {"air": Air()}, ""),
+        ("down", {"wish": replace(WISH, protect_shows=False)}, "REFUSE"),
+        ("down", {"wish": replace(WISH, protect_shows=False), "record": None}, "WARN"),
+        ("ledger reconcile", {}, "WARN"),
+    ],
+)
+def test_a_harm_on_air_is_refused_unless_it_is_meant_or_only_a_pause(action, known, expected):
+    assert levels(action, **LIVE_POLL | known) == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "wish", "reason", "code", "text"),
+    [
+        ("down", TIMED, "shows", "on_air", "quiz is on air until 21:30 UTC"),
+        ("down", WISH, "shows", "on_air", "quiz, as last applied, is on air"),
+        ("patch", TIMED, "shows", "on_air", "quiz begins at 20:00 UTC"),
+        ("down", WISH, "frozen", "frozen", "is frozen (group edge)"),
+        ("down", WISH, "polls", "on_air", "poll final is on air"),
+    ],
+)
+def test_a_refusal_on_air_names_its_reason(action, wish, reason, code, text):
+    start = datetime(2030, 1, 5, tzinfo=UTC)
+    shows = broadcasts(TIMED.timed, start, start + timedelta(days=1))
+    reasons = {"shows": shows, "frozen": ["edge"], "polls": ["poll final"]}
+    [found] = rules.objections(situation(action, wish=wish, harm="stop it", air=Air(**{reason: reasons[reason]})))
+    assert found.error.code == code and text in found.error.message
+
+
+@pytest.mark.parametrize(
+    ("action", "lag", "known", "expected"),
+    [
+        ("converge", Lag(), {}, ""),
+        ("converge", BEHIND, {}, "REFUSE"),
+        ("converge", BEHIND, {"record": DEMO}, "WARN"),
+        ("converge", BEHIND, {"overrides": HOTFIX}, "WARN"),
+        ("converge", OUTDATED, {"overrides": HOTFIX}, "REFUSE"),
+        ("app deploy", OUTDATED, {"overrides": HOTFIX}, "WARN"),
+        ("converge", OUTDATED, {"overrides": ALLOW_BEHIND}, "WARN"),
+        ("converge", Lag(lacking=LACKING), {}, "WARN"),
+        ("converge", FOREIGN_EDIT, {}, "ASK"),
+        ("converge", FOREIGN_EDIT, {"overrides": HOTFIX}, "WARN"),
+        ("converge", FOREIGN_EDIT, {"overrides": ALLOW_BEHIND}, "WARN"),
+        ("down", BEHIND, {}, "WARN"),
+        ("down", FOREIGN_EDIT, {}, ""),
+    ],
+)
+def test_a_checkout_undoes_an_applied_change_only_on_purpose(action, lag, known, expected):
+    assert levels(action, lag=lag, **known) == expected
+
+
+@pytest.mark.parametrize(("action", "option"), [("converge", "--yes"), ("app deploy", "--hotfix")])
+def test_a_question_about_a_colleagues_edit_names_an_option_that_the_command_has(action, option):
+    [found] = rules.objections(situation(action, lag=FOREIGN_EDIT))
+    assert found.option == option
+
+
+@pytest.mark.parametrize(
+    ("action", "lag", "hint"),
+    [
+        ("app deploy", replace(OUTDATED, keys_to_copy=("shows",)), "pull, or add --hotfix."),
+        (
+            "converge --purge",
+            BEHIND,
+            "pull, or add --hotfix, which keeps the keys, protections, shows and retention, and",
+        ),
+        ("certificate renew", BEHIND, "pull, or use converge --hotfix, which"),
+        ("up", replace(OUTDATED, keys_to_copy=("shows",)), "pull, or copy the applied shows into"),
+        ("up", replace(BEHIND, outdated_keys=("parked",)), "neither parks nor wakes"),
+        ("up", replace(READMITS, keys_to_copy=("operators",)), "a hotfix cannot admit the revoked key of second: copy"),
+    ],
+)
+def test_a_checkout_that_is_behind_gets_a_way_on_that_fits_its_command(action, lag, hint):
+    overrides = Overrides(hotfix=bool(lag.readmission))
+    [found] = rules.objections(situation(action, lag=lag, overrides=overrides))
+    assert found.error.code == "checkout_behind" and hint in f"{found.error}."
+
+
+@pytest.mark.parametrize(
+    ("action", "known", "expected"),
+    [
+        ("converge", {}, "ASK"),
+        ("converge", {"other_owner": OWNER}, "ASK REFUSE"),
+        ("converge", {"is_generated": True}, "REFUSE"),
+        ("converge", {"record": None}, "REFUSE"),
+        ("converge", {"record": replace(RECORD, knows_keys=False)}, "REFUSE"),
+        ("converge", {"record": replace(RECORD, knows_keys=False), "overrides": ALLOW_BEHIND}, "ASK"),
+        ("converge", {"checks_checkout": False}, ""),
+        ("app deploy", {}, ""),
+    ],
+)
+def test_only_the_clusters_own_current_file_admits_a_revoked_key(action, known, expected):
+    assert levels(action, lag=READMITS, **known) == expected
+
+
+@pytest.mark.parametrize(
+    ("action", "applied", "settings", "expected"),
+    [
+        ("converge", "/old", {"backup_to": "/new"}, "ASK"),
+        ("converge", "/old", {"backup_to": "/old"}, ""),
+        ("converge", "/old", {"backup_to": "/new", "backup_earlier": [{"to": "/old"}]}, ""),
+        ("converge", "/old", {}, ""),
+        ("converge", None, {"backup_to": "/new"}, ""),
+        ("maintain", "/old", {"backup_to": "/new"}, ""),
+    ],
+)
+def test_applying_a_file_that_forgets_a_place_of_backups_is_a_question(action, applied, settings, expected):
+    record = replace(RECORD, backup={"backup_to": applied} if applied else {})
+    assert levels(action, record=record, wish=replace(WISH, settings=settings)) == expected
+
+
+def test_the_first_refusal_precedes_all_questions_and_warnings(monkeypatch):
+    monkeypatch.setattr(confirmation, "_ask", None)
+    warning, question, first, second = (
+        Objection(Level[name], PrimetimeError(str(number)))
+        for number, name in enumerate(("WARN", "ASK", "REFUSE", "REFUSE"))
+    )
+    with notices.diverted_to((printed := []).append):
+        with pytest.raises(PrimetimeError) as raised:
+            objections.enforce([warning, question, first, second])
+        assert (raised.value, printed) == (first.error, [])
+        with pytest.raises(Unanswered):
+            objections.enforce([warning, question])
+    assert printed == ["warning: 0"]
