@@ -1,0 +1,227 @@
+"""When a result is due, and when a complete count still waits for the operator."""
+
+from datetime import UTC, datetime
+from types import SimpleNamespace
+
+import pytest
+
+from primetime.core.verdict import Verdict
+from primetime.shows.polls import completeness, doubts, live_counts, results
+from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
+from primetime.storage.polls.records import NEVER_MS, FaultyVotes, Mark, Poll, Tally
+from primetime.storage.tables.segment_polls import Summary
+from tests.support.ledger_checks import ship, surveying
+from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Operator, ballot, clock_at, nonzero
+from tests.support.shipping import SHOW, Writer
+
+OPENING = Mark(OPENED_MS, SPEC)
+CLOSING = Mark(CLOSED_MS, SPEC)
+POLL = Poll(SHOW, "final", SPEC, OPENING, CLOSING)
+NOT_PROVED = Verdict.not_proved("it is open")
+
+
+def without_redis(at_ms, revision=0):
+    return Mark(at_ms, SPEC, revision=revision, unread=(REDIS,))
+
+
+def stores_with(*failed):
+    stores = Stores(SHOW, None, "a client")
+    stores.failures = dict.fromkeys(failed, "refused")
+    stores.copies = {name: {} for name in (HBASE, REDIS) if name not in failed}
+    return stores
+
+
+@pytest.mark.parametrize(
+    ("failed", "opened", "closed", "now_ms", "reason"),
+    [
+        ([], OPENING, CLOSING, CLOSED_MS, ""),
+        ([], OPENING, CLOSING, CLOSED_MS - 1, "votes count until"),
+        ([], OPENING, None, CLOSED_MS, "the poll is not closed"),
+        ([], Mark(CLOSED_MS + 1, SPEC), CLOSING, CLOSED_MS, "the poll was closed before"),
+        ([], CLOSING, CLOSING, CLOSED_MS, ""),
+        ([], without_redis(OPENED_MS), without_redis(CLOSED_MS), CLOSED_MS, ""),
+        ([HBASE], OPENING, CLOSING, CLOSED_MS, "HBase does not answer"),
+        ([REDIS], OPENING, CLOSING, CLOSED_MS, ""),
+        ([REDIS], OPENING, None, CLOSED_MS, "Redis may have the time of the closing"),
+        ([REDIS], OPENING, without_redis(CLOSED_MS), CLOSED_MS, "Redis may have the time of the closing"),
+        ([REDIS], None, CLOSING, CLOSED_MS, "Redis may have the time of the opening"),
+        ([REDIS], without_redis(OPENED_MS), CLOSING, CLOSED_MS, ""),
+        ([REDIS], OPENING, without_redis(CLOSED_MS, 1), CLOSED_MS, ""),
+        (
+            [REDIS],
+            without_redis(OPENED_MS),
+            without_redis(CLOSED_MS, 1),
+            CLOSED_MS,
+            "Redis may have the time of the opening",
+        ),
+    ],
+)
+def test_a_result_is_due_when_its_window_is_certain_and_over(failed, opened, closed, now_ms, reason):
+    found = results.why_not_due(stores_with(*failed), Poll(SHOW, "final", SPEC, opened, closed), now_ms)
+    assert found.startswith(reason) and bool(found) == bool(reason)
+
+
+@pytest.fixture
+def operator(tmp_path):
+    """Two have voted for `a` in time."""
+    operator = Operator(None)
+    operator.survey = surveying(tmp_path)
+    Writer(tmp_path).write(ballot("ann", "a"), ballot("bob", "a"), received_ms=OPENED_MS).seal()
+    ship(tmp_path, operator.hbase)
+    return operator
+
+
+@pytest.mark.parametrize(
+    ("early", "unverified", "stray", "is_stated", "kinds"),
+    [
+        (1, 0, 0, False, ""),
+        (2, 0, 0, False, "early"),
+        (2, 0, 0, True, ""),
+        (0, 2, 0, False, "unverified"),
+        (0, 1, 1, False, "unverified and faulty"),
+    ],
+)
+def test_uncounted_votes_that_could_decide_together_hold_the_result(
+    operator, tmp_path, early, unverified, stray, is_stated, kinds
+):
+    writer = Writer(tmp_path, 2).write(
+        *(ballot(f"e{n}", "b") for n in range(early)), ballot("ann", "a", 1), received_ms=OPENED_MS - 1
+    )
+    strays = [ballot(f"s{n}", "b", poll="x") for n in range(stray)]
+    writer.write(
+        ballot("ann", "a"), *strays, received_ms=OPENED_MS, unverified=[ballot(f"u{n}", "b") for n in range(unverified)]
+    )
+    writer.seal()
+    ship(tmp_path, operator.hbase)
+    operator.open(is_stated=is_stated)
+    operator.close()
+    result = operator.result(yes=False)
+    assert (result.is_held, result.is_final) == (bool(kinds), not kinds)
+    if kinds:
+        assert result.verdict.reasons[0].startswith(f"{kinds} votes could change the winner (2 for b): to record")
+    assert operator.result(yes=True).is_final
+
+
+@pytest.mark.parametrize(
+    ("lead", "early", "unverified", "faulty", "is_scanned"),
+    [(2, 1, 0, 0, True), (3, 1, 0, 0, False), (6, 1, 1, 1, True), (7, 1, 1, 1, False), (1, 0, 1, 0, False)],
+)
+def test_early_votes_are_read_again_only_if_they_could_matter(monkeypatch, lead, early, unverified, faulty, is_scanned):
+    scans = []
+    monkeypatch.setattr(doubts, "weigh_early", lambda *_: scans.append(1) or FaultyVotes())
+    tally = Tally({"a": lead, "b": 0}, early=early)
+    count = SimpleNamespace(tally=tally, unverified_voters={"b": unverified}, faulty=FaultyVotes({"b": faulty}))
+    doubts.find_deciding(None, POLL, count, None)
+    assert bool(scans) is is_scanned
+
+
+@pytest.mark.parametrize(("begins_s", "until_s", "since_s"), [(-60, 60, -60), (0, 60, -3600), (-60, 0, -3600)])
+def test_early_votes_count_from_the_start_of_the_broadcast_or_else_for_an_hour(monkeypatch, begins_s, until_s, since_s):
+    opened_s = OPENED_MS // 1000
+    begins, until = (datetime.fromtimestamp(opened_s + seconds, UTC) for seconds in (begins_s, until_s))
+    starts = []
+    monkeypatch.setattr(doubts, "weigh_early", lambda *given: starts.append(given[-1]) or FaultyVotes())
+    count = SimpleNamespace(tally=Tally({"a": 0, "b": 0}, early=1), unverified_voters={}, faulty=FaultyVotes())
+    poll = Poll(SHOW, "final", SPEC, Mark(opened_s * 1000, SPEC), CLOSING)
+    doubts.find_deciding(None, poll, count, SimpleNamespace(begins=begins, until=until))
+    assert starts == [(opened_s + since_s) * 1000]
+
+
+def test_not_even_yes_makes_a_poll_final_that_was_never_opened(operator):
+    operator.close()
+    result = operator.result(yes=True)
+    assert result.is_held and "never opened" in result.verdict.reasons[0]
+
+
+@pytest.mark.parametrize(("opened_ms", "is_held"), [(0, True), (1, False)])
+def test_a_deletion_of_the_shows_events_since_the_opening_holds_the_result(operator, monkeypatch, opened_ms, is_held):
+    def stored_events(*arguments, real=completeness.StoredEvents):
+        stored = real(*arguments)
+        stored.erased.shows[SHOW] = OPENED_MS - opened_ms
+        return stored
+
+    monkeypatch.setattr(completeness, "StoredEvents", stored_events)
+    operator.open()
+    operator.close()
+    result = operator.result(yes=False)
+    assert result.is_held is is_held and ("votes may be missing" in str(result.verdict.reasons)) is is_held
+
+
+def test_a_table_that_is_replaced_during_the_count_gives_no_result(operator, monkeypatch):
+    def count(*arguments, real=completeness.Count, **options):
+        operator.hbase.created += "0"
+        return real(*arguments, **options)
+
+    monkeypatch.setattr(completeness, "Count", count)
+    operator.open()
+    operator.close()
+    result = operator.result()
+    assert not result.is_final and "was replaced" in result.verdict.reasons[0]
+
+
+@pytest.mark.parametrize("is_found", [True, False])
+def test_an_open_segment_of_which_hbase_returns_nothing_gives_no_result(tmp_path, is_found):
+    operator = Operator(None)
+    operator.survey = surveying(tmp_path)
+    writer = Writer(tmp_path).write(ballot("ann", "a"), received_ms=OPENED_MS - 1)
+    writer.write(ballot("bob", "a"), received_ms=OPENED_MS - 1)
+    ship(tmp_path, operator.hbase)
+    if not is_found:
+        operator.hbase.tables["events"].clear()
+    operator.open()
+    operator.close()
+    result = operator.result()
+    writer.die()
+    assert (result.is_final, result.tally.early) == (is_found, 2 * is_found)
+
+
+@pytest.mark.parametrize(
+    ("segments", "open_starts", "periods"),
+    [
+        ([], [], [(100, 200)]),
+        ([(120, 130), (50, 99)], [], [(50, 200)]),
+        ([(50, 98), (150, 250)], [], [(50, 99), (100, 251)]),
+        ([(0, 9), (70, 79), (300, 309)], [], [(0, 10), (70, 200), (300, 310)]),
+        ([(0, 89), (300, 309), (315, 319), (322, 329)], [], [(0, 90), (100, 200), (300, 330)]),
+        ([], [300], [(100, 200), (300, NEVER_MS)]),
+    ],
+)
+def test_three_periods_cover_the_window_and_its_segments_with_the_least_extra_time(segments, open_starts, periods):
+    poll = Poll(SHOW, "final", SPEC, Mark(100, SPEC), Mark(200, SPEC))
+    summaries = [Summary(first_ms, last_ms, 1, None) for first_ms, last_ms in segments]
+    assert completeness._periods_to_scan(poll, summaries, open_starts) == periods
+
+
+@pytest.fixture
+def live(monkeypatch):
+    monkeypatch.setattr(live_counts, "read", lambda *_, verified: {"a": 2, "b": 0} if verified else {"b": 2})
+
+
+def test_without_hbase_the_votes_so_far_are_the_live_ones_and_the_uncounted_are_unknown(live):
+    standing = results.provisional_standing(stores_with(HBASE), POLL, clock_at(OPENED_MS), NOT_PROVED).to_json()
+    assert (nonzero(standing["votes"]), standing["source"], standing["late"]) == ({"a": 2}, "redis", None)
+    assert (standing["unverified_could_decide"], standing["faulty_could_decide"]) == (True, None)
+    assert (standing["final"], standing["recorded_ms"], standing["ballots_sha256"]) == (False, None, None)
+
+
+@pytest.mark.parametrize(("client", "round_"), [(None, 1), ("a client", 2)])
+def test_the_live_votes_need_redis_and_the_round_that_it_counts(live, client, round_):
+    stores = stores_with(HBASE)
+    stores.client = client
+    with pytest.raises(NoStore):
+        results.provisional_standing(stores, Poll(SHOW, "final", SPEC, round=round_), clock_at(0), NOT_PROVED)
+
+
+@pytest.mark.parametrize(("voters", "could_decide"), [(None, True), ({"a": 2, "b": 0}, False)])
+def test_unverified_votes_without_their_choices_could_all_be_a_rivals(voters, could_decide):
+    tally = Tally({"a": 2, "b": 0}, unverified=2)
+    standing = results.Standing(POLL, tally, NOT_PROVED, "final", {}, unverified_voters=voters)
+    assert standing.unverified_could_decide is could_decide
+
+
+def test_a_final_result_has_its_time_its_digest_and_the_clocks_that_were_off(operator):
+    operator.open()
+    operator.close(c1=900)
+    result = operator.result(lambda: clock_at(CLOSED_MS + 7, c2=-800)).to_json()
+    assert (result["recorded_ms"], len(result["ballots_sha256"])) == (CLOSED_MS + 7, 64)
+    assert result["clocks_off_ms"] == {"c1": 900, "c2": -800}
