@@ -44,8 +44,7 @@ class LoginGuard:
 
     def before_command(self, host: Host, command: PyinfraCommand) -> None:
         """Raises PrimetimeError if the state cannot be saved, or if no login would follow a reboot."""
-        text = text_of(command)
-        if text in ("reboot", "systemctl reboot"):  # ends the only connection that can undo something
+        if self._reboots(host, command):  # ends the only connection that can undo something
             if host in self._saved and (problem := self._confirm(host)):
                 raise PrimetimeError(problem)
         elif host not in self._saved and self._may_lock_out(host, command):
@@ -56,6 +55,12 @@ class LoginGuard:
         problems = on_each([host for host in self._state.inventory if host in self._saved], self._confirm)
         return [{"host": str(host.name), "operation": OPERATION, "said": why} for host, why in problems.items() if why]
 
+    def _reboots(self, host: Host, command: PyinfraCommand) -> bool:
+        """The operation's name counts too, because pyinfra puts its `reboot` into a longer line."""
+        data = self._state.ops[host].get(host.current_op_hash or host.executing_op_hash or "")
+        is_operation = data is not None and pyinfra_patches.full_name(data).endswith(".server.reboot")
+        return is_operation or text_of(command) in ("reboot", "systemctl reboot")
+
     def _may_lock_out(self, host: Host, command: PyinfraCommand) -> bool:
         """Base tries its own changes, and an undo must not bring back a key that it revokes."""
         operation = host.current_op_hash or host.executing_op_hash
@@ -64,7 +69,7 @@ class LoginGuard:
         if isinstance(command, Withdrawal):
             return not command.stops  # units go before base
         if self._state.is_plain:
-            return not pyinfra_patches.full_name(self._state.ops[host][operation]).endswith(".server.reboot")
+            return True
         return "/etc/ssh/" in text_of(command) and self._state.origins.of(host, operation).group != "base"
 
     def _save(self, host: Host) -> None:

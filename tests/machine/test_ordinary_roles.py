@@ -91,6 +91,14 @@ def test_a_change_that_prevents_a_login_is_undone(project, command, undone):
     on_host(project, "test -s .ssh/authorized_keys && ! nft list table inet company && ! ls /run/primetime-login-*")
 
 
+def test_no_reboot_follows_a_change_that_prevents_a_login(project):
+    boot = "systemctl show -P UserspaceTimestampMonotonic"
+    before = on_host(project, boot)
+    project.write(ROLE, f"{HEAD}server.shell(': >/root/.ssh/authorized_keys')\nserver.reboot(reboot_timeout=5)")
+    assert "/root/.ssh/authorized_keys is undone" in run(project, "primetime converge", 1)
+    assert on_host(project, boot) == before
+
+
 def test_the_host_undoes_it_by_itself_if_the_converge_dies(project):
     project.write(
         ROLE, f"{HEAD}server.shell(': >/root/.ssh/authorized_keys')\nimport os\npython.call(lambda: os._exit(9))"
