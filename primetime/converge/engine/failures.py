@@ -76,6 +76,8 @@ class Failures:
     def note_unreachable(self, state: State, during: str, op_hash: str = "") -> None:
         """Record hosts that failed outside of an operation, because they were unreachable."""
         reported = {failure["host"] for failure in self.found}
+        if op_hash:  # a host may be ahead of the others, and `collect` will name the operation in which it has failed
+            reported |= {host.name for host in self._failing}
         for host in sorted(state.failed_hosts, key=lambda host: str(host.name)):
             if host.name not in reported and (not op_hash or op_hash in state.ops[host]):
                 self.add(host, during, [])

@@ -3,6 +3,9 @@
 pyinfra itself makes all hosts wait for each operation: Prometheus would wait for HBase's tables. Here an operation
 waits for the previous one on each of its hosts, and for earlier operations of parts that its own part needs, on any
 host. A part is a service, or a step after a role's services have started (`hbase_tables`).
+
+Between two operations of a part that only prepare a host, such as writes of files, no host waits for another. So one
+host's round trip passes while another host is served.
 """
 
 from __future__ import annotations
@@ -14,15 +17,25 @@ from typing import Any
 
 import gevent
 import pyinfra
+from gevent.event import AsyncResult
 from gevent.pool import Pool
 from pyinfra.api.host import Host
 from pyinfra.api.operations import run_host_op
 from pyinfra.api.state import State
 from pyinfra.context import ctx_host, ctx_state
 
+from primetime.converge import pyinfra_patches
 from primetime.converge.engine.joined_commands import joined
 from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.rolespec.dependencies import needing
+
+# They neither start nor ask a service, so no other host can notice them.
+_PREPARING_OPERATIONS = {
+    *(f"pyinfra.operations.files.{name}" for name in ("put", "template", "sync", "directory", "link")),
+    *(f"primetime.converge.operations.{name}" for name in ("system_user", "system_group", "unpack_tar")),
+    *(f"primetime.converge.operations.{name}" for name in ("note_version", "finish_packages", "kernel_settings")),
+    "pyinfra.operations.systemd.daemon_reload",
+}
 
 
 def run_ops(state: State, parts: Mapping[str, str], only: Mapping[Host, Collection[str]] | None = None) -> bool:
@@ -36,7 +49,8 @@ def run_ops(state: State, parts: Mapping[str, str], only: Mapping[Host, Collecti
     chains = {host.name: chain_of(host, parts) for host in state.inventory}
     state.is_executing = True
     failed_before = len(state.failed_hosts)
-    _run_all(state, order, hosts, waits_for(chains, order, parts))
+    waits = waits_for(chains, order, parts)
+    _run_all(state, hosts, waits, _find_leaders(state, parts, hosts, waits))
     return len(state.failed_hosts) == failed_before
 
 
@@ -53,22 +67,54 @@ def _hosts_to_run(state: State, name: str, only: Mapping[Host, Collection[str]] 
 
 
 def _run_all(
-    state: State, order: Sequence[str], hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]]
+    state: State, hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]], leaders: Mapping[str, str]
 ) -> None:
-    pending = dict.fromkeys(order)
+    pending = dict.fromkeys(hosts)
+    begun: dict[str, _Operation] = {}
     done: set[str] = set()
     with ctx_state.use(state):
         running: dict[Any, str] = {}
         try:
             while pending or running:
-                for name in [name for name in pending if waits[name] <= done]:
-                    del pending[name]
-                    running[gevent.spawn(_run_op, state, name, hosts[name])] = name
+                for name in list(pending):
+                    leader = begun.get(leaders.get(name, ""))
+                    if leader or waits[name] <= done:
+                        del pending[name]
+                        begun[name] = _Operation(state, name, hosts[name], leader)
+                        running[begun[name].greenlet] = name
                 for ended in gevent.joinall(list(running), count=1):
                     done.add(running.pop(ended))
                     ended.get()
         finally:
             gevent.joinall(list(running))
+
+
+def _find_leaders(
+    state: State, parts: Mapping[str, str], hosts: Mapping[str, list[Host]], waits: Mapping[str, set[str]]
+) -> dict[str, str]:
+    """Operation → the one before it, where each host may go from one to the other without waiting for any other."""
+    preparing = {name for name in parts if _only_prepares(state, name, hosts[name])}
+    leaders = {}
+    for name in preparing:
+        for before in waits[name] & preparing:
+            has_no_other_wait = waits[name] - {before} <= waits[before]
+            if has_no_other_wait and hosts[name] == hosts[before] and parts[name] == parts[before]:
+                leaders[name] = before
+    return leaders
+
+
+def _only_prepares(state: State, op_hash: str, hosts: Collection[Host]) -> bool:
+    functions = {pyinfra_patches.full_name(state.ops[host][op_hash]) for host in hosts}
+    return functions <= _PREPARING_OPERATIONS and _hosts_at_once(state, op_hash) is None
+
+
+def _hosts_at_once(state: State, op_hash: str) -> int | None:
+    """None if there is no limit. The default of `_parallel` is for pyinfra's slower connector."""
+    given = state.get_op_meta(op_hash).global_arguments
+    if given["_serial"]:
+        return 1
+    is_limited = given["_parallel"] != state.config.PARALLEL
+    return (is_limited and given["_parallel"]) or None
 
 
 def waits_for(
@@ -90,16 +136,44 @@ def waits_for(
     return waits
 
 
-def _run_op(state: State, op_hash: str, hosts: Collection[Host]) -> None:
-    state.trigger_callbacks("operation_start", op_hash)
-    active = [host for host in hosts if host in state.active_hosts]
-    given = state.get_op_meta(op_hash).global_arguments
-    is_limited = given["_parallel"] != state.config.PARALLEL  # the default is for pyinfra's slower connector
-    pool = Pool(1 if given["_serial"] else (is_limited and given["_parallel"]) or None)
-    runs = {host: pool.spawn(_run_on, state, host, op_hash) for host in active}
-    failed = {host for host, run in runs.items() if not run.get()}
-    state.fail_hosts(failed)
-    state.trigger_callbacks("operation_end", op_hash)
+class _Operation:
+    """An operation that has begun. With a `leader`, each host joins in as soon as it has passed that one."""
+
+    def __init__(self, state: State, op_hash: str, hosts: Collection[Host], leader: _Operation | None) -> None:
+        self._state = state
+        self._op_hash = op_hash
+        self._leader = leader
+        self._has_passed = {host: AsyncResult() for host in hosts}
+        self.greenlet: gevent.Greenlet[[], None] = gevent.spawn(self._run)
+
+    def _run(self) -> None:
+        try:
+            self._run_on_all()
+        finally:  # after an exception, the following operation must not wait for ever
+            for result in self._has_passed.values():
+                if not result.ready():
+                    result.set(False)
+
+    def _run_on_all(self) -> None:
+        state = self._state
+        if self._leader:
+            gevent.wait(list(self._leader._has_passed.values()), count=1)
+        state.trigger_callbacks("operation_start", self._op_hash)
+        pool = Pool(_hosts_at_once(state, self._op_hash))
+        runs = {host: pool.spawn(self._fails_on, host) for host in self._has_passed}
+        failed = {host for host, run in runs.items() if run.get()}
+        if self._leader:
+            self._leader.greenlet.join()
+        state.fail_hosts(failed)
+        state.trigger_callbacks("operation_end", self._op_hash)
+
+    def _fails_on(self, host: Host) -> bool:
+        """Run it on a host, unless that has failed earlier."""
+        has_passed_leader = self._leader._has_passed[host].get() if self._leader else True
+        is_due = has_passed_leader and host in self._state.active_hosts
+        has_passed = is_due and _run_on(self._state, host, self._op_hash)
+        self._has_passed[host].set(has_passed)
+        return is_due and not has_passed
 
 
 def _run_on(state: State, host: Host, op_hash: str) -> bool:
