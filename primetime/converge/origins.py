@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-import traceback
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -88,13 +87,21 @@ def _of_callers(host: Host, is_of_project: bool) -> Origin:
     """The outermost code of one of the host's roles decides. A project's code may also call a built-in helper."""
     top = f"{project()}/roles/"
     roles = {role(group) for group in host.groups if not (is_of_project and is_built_in(group))}
-    frames = [frame for frame, _ in traceback.walk_stack(sys._getframe())]
-    calls = [(_role_of(frame, top), frame.f_code.co_name) for frame in reversed(frames)]
+    calls = [(_role_of(frame, top), frame.f_code.co_name) for frame in _outermost_first(sys._getframe())]
     outermost = next((name for name, _ in calls if name in roles), "")
     if not outermost:
         return Origin("", OUTSIDE_OF_ROLES)
     functions = [function for name, function in calls if name == outermost == role(function)]
     return _of_function(host, outermost, functions[0] if functions else outermost)
+
+
+def _outermost_first(frame: FrameType | None) -> Iterator[FrameType]:
+    """`traceback` would also compute each line's number."""
+    frames = []
+    while frame:
+        frames.append(frame)
+        frame = frame.f_back
+    return reversed(frames)
 
 
 def _role_of(frame: FrameType, top: str) -> str:

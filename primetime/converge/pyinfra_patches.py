@@ -7,14 +7,13 @@ tests/unit/converge/test_pyinfra_patches.py lists the functions that have change
 from __future__ import annotations
 
 import functools
-import inspect
 import shlex
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from copy import copy
 from pathlib import Path
-from types import FrameType, MethodType, SimpleNamespace
+from types import FrameType, SimpleNamespace
 from typing import Any, NamedTuple
 
 from jinja2 import FileSystemLoader
@@ -28,13 +27,14 @@ from pyinfra.context import ContextObject, ctx_host
 from pyinfra.facts.server import Command
 from pyinfra.operations import crontab, files, server, systemd
 
-from primetime.converge import masked_secrets, restart
+from primetime.converge import masked_secrets, restart, shared_work
 from primetime.converge.crontab import crontab as corrected_crontab
 from primetime.core import bind_mount
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
 from primetime.rolespec import project_variables
 
+_OPERATION = sys.modules["pyinfra.api.operation"]  # in pyinfra.api, a function hides this module
 # Replaced functions of pyinfra, as (module, name).
 REPLACED: tuple[tuple[Any, str], ...] = (
     (facts, "_get_fact"),
@@ -45,6 +45,8 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (facts, "all_global_arguments"),
     (facts, "pop_global_arguments"),
     (facts, "getcallargs"),
+    (_OPERATION, "pop_global_arguments"),
+    (_OPERATION, "make_hash"),
     (command, "shlex"),
     (util, "FileSystemLoader"),
     (util, "get_file_io"),
@@ -64,8 +66,7 @@ _PATH_VARIABLES = {
     "get": "",
 }
 _installed = False
-_signature = functools.cache(inspect.signature)
-_last_arguments: dict[Host, tuple[Any, Any]] = {}  # what was given for the last fact of each host, and the result
+_hash_of = functools.cache(util.make_hash)
 
 
 def install() -> None:
@@ -74,7 +75,7 @@ def install() -> None:
     if _installed:
         return
     _installed = True
-    _replace(facts, "_get_fact", _reading(facts._get_fact))
+    _replace(facts, "_get_fact", shared_work.sharing_commands(_reading(facts._get_fact)))
     # pyinfra reads unused source lines around each frame, for every operation, which is a fifth of a dry run
     _replace(util, "stack", lambda: [(frame,) for frame in _frames(sys._getframe(1))])
     _replace(util, "getframeinfo", lambda frame: _FrameInfo(frame.f_code.co_filename, frame.f_lineno))
@@ -84,9 +85,12 @@ def install() -> None:
     _replace(arguments, "all_global_arguments", known)
     _replace(facts, "all_global_arguments", known)
     # so are their values for each fact of an operation, which is another tenth
-    _replace(facts, "pop_global_arguments", _arguments_of_fact)
+    _replace(facts, "pop_global_arguments", shared_work.arguments_of_fact)
+    _replace(_OPERATION, "pop_global_arguments", shared_work.arguments_of_operation)
+    # every host hashes the same lines for an operation
+    _replace(_OPERATION, "make_hash", lambda lines: _hash_of(tuple(lines)))
     # and the signature of each fact's command, which is a twentieth
-    _replace(facts, "getcallargs", _arguments_by_name)
+    _replace(facts, "getcallargs", shared_work.arguments_by_name)
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
     _replace(files, "_raise_or_remove_invalid_path", _explaining_links(files._raise_or_remove_invalid_path))
@@ -253,22 +257,6 @@ def _replace(module: Any, name: str, replacement: object) -> None:
     setattr(module, name, replacement)
 
 
-def _arguments_of_fact(state: State, host: Host, given: dict[str, Any]) -> tuple[Any, list[str]]:
-    """A cached `pop_global_arguments`. Within an operation, its result depends only on the global ones in `given`."""
-    key = host.current_op_hash, {name: value for name, value in given.items() if name.startswith("_")}
-    if not host.current_op_global_arguments or _last_arguments.get(host, (None,))[0] != key:
-        _last_arguments[host] = key, arguments.pop_global_arguments(state, host, given)[0]
-    return dict(_last_arguments[host][1]), []
-
-
-def _arguments_by_name(method: MethodType, /, *args: Any, **kwargs: Any) -> dict[str, Any]:
-    """Like `inspect.getcallargs`. A fact's command may also be a plain function."""
-    function = getattr(method, "__func__", method)
-    bound = _signature(function).bind(*([] if function is method else [method.__self__]), *args, **kwargs)
-    bound.apply_defaults()
-    return bound.arguments
-
-
 def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:
     """Mark commands that read facts for the host's connector, since pyinfra does not distinguish them."""
 
@@ -379,7 +367,7 @@ def switched_off(data: StateOperationHostData, names: Iterable[str]) -> Iterator
     """Set these keyword arguments of an operation to False for a while. Yields whether any of them was on."""
     call = _closure(data)
     given = dict(call["kwargs"])
-    parameters = list(_signature(call["func"]).parameters.values())[len(call["args"]) :]
+    parameters = list(shared_work.signature(call["func"]).parameters.values())[len(call["args"]) :]
     on = [each.name for each in parameters if each.name in names and given.get(each.name, each.default)]
     call["kwargs"].update(dict.fromkeys(on, False))
     try:

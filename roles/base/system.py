@@ -24,7 +24,10 @@ NEEDRESTART = "/etc/needrestart/conf.d"
 JOURNAL = "/etc/systemd/journald.conf.d/primetime.conf"
 RESOLVER = "/etc/systemd/resolved.conf.d/primetime.conf"
 # the kind of container, or `none` and the vendor of the machine
-KIND_OF_MACHINE = "systemd-detect-virt --container || cat /sys/class/dmi/id/sys_vendor 2>/dev/null || true"
+KIND_OF_MACHINE = (
+    "cat /run/systemd/container 2>/dev/null || systemd-detect-virt --container || "
+    "cat /sys/class/dmi/id/sys_vendor 2>/dev/null || true"
+)
 EC2_TIME = "169.254.169.123"  # Amazon's time service, on every instance (docs.aws.amazon.com, "Set the time")
 
 

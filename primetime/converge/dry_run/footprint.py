@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 from functools import lru_cache
+from typing import NamedTuple
 
 # Prefixes of our own files and units. No package installs anything there.
 OWN_PREFIXES = (
@@ -39,8 +39,7 @@ _FURTHER_COMMAND = re.compile(r"[;&|\n]")
 _STAT = re.compile(r"^(?:if command -v [^;]*; then \( )?! \(test -e")
 
 
-@dataclass(frozen=True)
-class Footprint:
+class Footprint(NamedTuple):
     """Names in a command: paths, `unit:redis`, `account:redis`, `setting:...`; `packages` if it uses dpkg."""
 
     names: frozenset[str]
@@ -83,10 +82,10 @@ def _arguments(text: str) -> list[str]:
     return [word.removesuffix(".service") for word in words if re.fullmatch(r"[\w@.-]+", word) and word[0] != "-"]
 
 
-def may_change(commands: Iterable[Footprint], facts: Iterable[Footprint]) -> bool:
+@lru_cache(16384)  # hosts with the same roles ask the same
+def may_change(commands: tuple[Footprint, ...], facts: tuple[Footprint, ...]) -> bool:
     """Whether any of the commands may change any of the facts."""
-    all_facts = list(facts)
-    return any(_touches(command, fact) for command in commands for fact in all_facts)
+    return any(_touches(command, fact) for command in commands for fact in facts)
 
 
 def undoes(commands: Iterable[Footprint], facts: Iterable[Footprint]) -> bool:
@@ -96,7 +95,7 @@ def undoes(commands: Iterable[Footprint], facts: Iterable[Footprint]) -> bool:
     for command in commands:
         names = frozenset(name for name in command.names if command.stops or not name.startswith("unit:"))
         undone = of_targets if command.keeps_content else all_facts
-        if may_change([Footprint(names, itself=command.itself)], undone):
+        if may_change((Footprint(names, itself=command.itself),), tuple(undone)):
             return True
     return False
 

@@ -193,7 +193,7 @@ class Predictor:
         """The last earlier operation that may change facts which this one has read, a likely one if possible."""
         written = {command.dest for command in commands if isinstance(command, FileUploadCommand)}
         # a changed file is written even if its folder changes too
-        decisive = [fact for fact in facts if written & fact.names] or facts
+        decisive = tuple(fact for fact in facts if written & fact.names) or facts
         of_host = [each for each in reversed(self._earlier) if each.host == host.name]
         for each in sorted(of_host, key=lambda each: each.unlikely):
             if may_change(each.touches, decisive):

@@ -12,7 +12,7 @@ BASE_DEPLOY = "Base"  # the title of the role that every host has
 # The keys of the messages after which the runner waits for a line of input:
 LOWERS = "lowers"  # the hosts on which a size limit falls. Nothing has been changed
 STOPS = "stops"  # (host, action, unit) for each service that is about to stop or restart. Nothing has been changed
-BEGINS = "begins"  # it is past its refusals. Host → ssh configuration, for all hosts if any is about to change
+BEGINS = "begins"  # it is past its refusals
 SEPARATOR = " | "  # pyinfra's, between the title of a deploy and the name of its operation
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
@@ -30,9 +31,12 @@ from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, Us
 from primetime.core.interruptions import Interruption
 from primetime.core.progress import Passing, Progress
 from primetime.inventory import host_differences
+from primetime.inventory.locator import locator_of
 from primetime.inventory.records import history
 from primetime.topology import Topology, absolute, handover, load
 from primetime.topology.abilities import Ability
+
+LOGINS_S = 3  # how long a silent host may delay the runner
 
 
 def converge(
@@ -151,6 +155,8 @@ def _run(
     process = runner.process
     assert process.stdin is not None and process.stdout is not None
     follow = partial(_follow, process.stdout, progress, output)
+    if not request.here:
+        _log_in(topology, request.limit)
     _send(process.stdin, json.dumps(request.arguments(topology)))
     message = follow()
     if LOWERS in message:
@@ -166,14 +172,30 @@ def _run(
         first_change.announce(topology.name)
         if recording:
             recording.begin()
-        for host, config in message[BEGINS].items():
-            ssh.start_login(config, host)  # for the checks that follow a change
         _send(process.stdin, "begin")
         message = _follow_changes(process.stdout, topology, progress, output)
     with suppress(BrokenPipeError):
         process.stdin.close()
     process.wait()
     return message
+
+
+def _log_in(topology: Topology, limit: Sequence[str]) -> None:
+    """Log in to the hosts while the runner imports. It borrows the open logins, and the checks after it use them too.
+
+    The runner logs in to the other hosts by itself, and reports their errors.
+    """
+    try:
+        inventory = locator_of(topology).inventory(False)
+    except PrimetimeError:
+        return
+    started = []
+    for name, access in inventory.located.items():
+        if access.ssh_config and name not in inventory.down and (not limit or name in limit):
+            started.append(ssh.start_login(access.ssh_config, name, is_patient=True))
+    until_s = time.monotonic() + ssh.login_limit(LOGINS_S)
+    for login in started:
+        login.wait(until_s)
 
 
 def _send(runner_input: IO[str], line: str) -> None:

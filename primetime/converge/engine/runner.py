@@ -8,9 +8,12 @@ from __future__ import annotations
 import argparse
 import json
 import os
-from contextlib import ExitStack
+import select
+import sys
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -48,15 +51,17 @@ from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import member_record
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.topology import Topology, handover
 from primetime.topology.secrets import topology as secrets
 
 
 def main() -> None:
-    arguments = _arguments()
     messages = Messages()
-    program.select_topology(arguments.topology)
     pyinfra_patches.install()
+    _import_roles_until_arguments_come()
+    arguments = _arguments()
+    program.select_topology(arguments.topology)
     pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
     try:
         with ExitStack() as stack:
@@ -224,7 +229,7 @@ class Run:
         if self.arguments.dry or not self.state.active_hosts:
             return []
         will_change = bool(changes(predictions))
-        self._ask_parent({BEGINS: self._ssh_configs() if will_change else {}})
+        self._ask_parent({BEGINS: True})
         if will_change or self.state.project_order:
             stream = ChangeStream(self.messages.send, removals.new_hosts())
             self.state.add_callback_handler(stream)  # type: ignore[no-untyped-call]
@@ -234,10 +239,6 @@ class Run:
         if self.step:
             self.step.begin(self._progress)
         return []
-
-    def _ssh_configs(self) -> dict[str, str]:
-        names = [] if self.arguments.here else [str(host.name) for host in self.state.active_hosts]
-        return {name: self.inventory.located[name].ssh_config for name in names}
 
     def _finish(self, undone: list[dict[str, str]], removals: Removals, down: dict[str, str]) -> list[dict[str, Any]]:
         """Record the removals and, after a success, the end of the step. Returns all failures."""
@@ -273,6 +274,16 @@ def _secrets(topology: Topology) -> list[str]:
     """All values that must be masked."""
     values = (secrets.store(topology).get(name) for name in secrets.declared(topology))
     return [value.text for value in values if value]
+
+
+def _import_roles_until_arguments_come() -> None:
+    """Use the time in which the parent logs in to the hosts. An error comes again when deploy.py imports the role."""
+    for role in BUILT_IN:
+        readable, _, _ = select.select([sys.stdin], [], [], 0)
+        if readable:
+            return
+        with suppress(Exception):
+            import_module(f"roles.{role}.deploy")
 
 
 def _arguments() -> argparse.Namespace:

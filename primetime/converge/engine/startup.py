@@ -4,12 +4,10 @@ import gc
 import sys
 from functools import cache
 
-from gevent import events, monkey
-
 
 def main() -> None:
-    # A converge creates many objects that stay, so frequent searches for garbage only take time.
-    gc.set_threshold(50_000, 20, 100)
+    gc.disable()  # imports leave no garbage
+    from gevent import events, monkey
 
     # pyinfra serves all hosts at once with greenlets, so sockets and threads must be gevent's before it or paramiko
     # is imported. gevent would search the installed packages for plugins 28 times meanwhile.
@@ -29,6 +27,10 @@ def main() -> None:
     vars(facts)["all_global_arguments"] = cache(vars(facts)["all_global_arguments"])
     from primetime.converge.engine import runner
 
+    # A converge creates many objects that stay, so frequent searches for garbage only take time.
+    gc.freeze()
+    gc.set_threshold(500_000, 20, 100)
+    gc.enable()
     runner.main()
 
     # Python would search all objects for garbage before it exits.

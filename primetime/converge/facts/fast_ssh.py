@@ -224,7 +224,7 @@ class FastSSH(OpenSSHSessions):
         if arguments.get("_shell_executable") == "sh":  # pyinfra's default, which the open shell is anyway
             arguments["_shell_executable"] = None
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
-        code, out, err = self._run_or_reuse(line)
+        code, out, err = self._read_or_reuse(line) if self.reading else self._run_command(line)
         return code in accepted, _output(out, err)
 
     def write_all(self, writes: Sequence[Write]) -> tuple[bool, CommandOutput]:
@@ -266,15 +266,29 @@ class FastSSH(OpenSSHSessions):
         self._retain_facts(lambda request, lines: False)
         return super().rsync(*args, **arguments)
 
-    def _run_or_reuse(self, line: str) -> CommandResult:
-        """Run a command, or return a cached fact if nothing has changed since."""
+    @property
+    def reuses_facts(self) -> bool:
+        """Whether `read_fact` may stand in for pyinfra's way to a fact."""
+        return not self._is_plain
+
+    def read_fact(self, line: str) -> CommandResult:
+        """The result of a fact's command that has no arguments for the connector."""
+        self.facts_by_operation[self.host.current_op_hash].append(line)
+        return self._read_or_reuse(line)
+
+    def _run_command(self, line: str) -> CommandResult:
         assert self._shell is not None
+        line, enabled = _ENABLE.subn("systemctl enable --no-reload ", line)
+        self._needs_daemon_reload |= bool(enabled)
         with self._shell_lock:
-            if not self.reading:
-                line, enabled = _ENABLE.subn("systemctl enable --no-reload ", line)
-                self._needs_daemon_reload |= bool(enabled)
-                return _decode_result(*self._shell.run(line))
-            self.fact_requests[line] = None
+            return _decode_result(*self._shell.run(line))
+
+    def _read_or_reuse(self, line: str) -> CommandResult:
+        """Read a fact, or return the cached one if nothing has changed since."""
+        self.fact_requests[line] = None
+        if line in self._facts:
+            return self._facts[line]
+        with self._shell_lock:
             return self._cached(line) or self._read(line)
 
     def _cached(self, line: str) -> CommandResult | None:

@@ -14,6 +14,10 @@ from primetime.converge.facts.fast_ssh import FastSSH
 class UncachedSSH(FastSSH):
     """Keeps the open shell, but neither prefetches nor reuses facts."""
 
+    @property
+    def reuses_facts(self) -> bool:
+        return False
+
     def _request(self, lines: Iterable[str]) -> None:
         """Request nothing in advance."""
 

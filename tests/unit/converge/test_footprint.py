@@ -28,7 +28,7 @@ APT = "bash -c 'apt-get install redis-server'"
     ],
 )
 def test_a_command_that_names_the_same_object_invalidates_a_fact(command: str, question: str) -> None:
-    assert may_change([Footprint.of(command)], [Footprint.of(question)])
+    assert may_change((Footprint.of(command),), (Footprint.of(question),))
 
 
 @pytest.mark.parametrize(
@@ -45,12 +45,12 @@ def test_a_command_that_names_the_same_object_invalidates_a_fact(command: str, q
     ],
 )
 def test_a_command_that_names_another_object_does_not(command: str, question: str) -> None:
-    assert not may_change([Footprint.of(command)], [Footprint.of(question)])
+    assert not may_change((Footprint.of(command),), (Footprint.of(question),))
 
 
 def test_waiting_does_not_change_the_program_that_waits() -> None:
     program = "/opt/primetime/bin/wait-for"
-    asked = [Footprint.of(f"sha1sum {program}")]
-    assert not may_change([Footprint.of_change(f"{program} 60 && systemctl restart a && {program} 90")], asked)
-    assert may_change([Footprint.of_change(program)], asked)  # an upload
-    assert may_change([Footprint.of_change(f"chmod 755 {program}")], asked)
+    asked = (Footprint.of(f"sha1sum {program}"),)
+    assert not may_change((Footprint.of_change(f"{program} 60 && systemctl restart a && {program} 90"),), asked)
+    assert may_change((Footprint.of_change(program),), asked)  # an upload
+    assert may_change((Footprint.of_change(f"chmod 755 {program}"),), asked)

@@ -54,7 +54,7 @@ def converge_until_interrupt(cluster):
 
 def test_ctrl_c_among_the_operations(cluster, monkeypatch):
     def lines():
-        yield json.dumps({BEGINS: {}})
+        yield json.dumps({BEGINS: True})
         for host, is_new in (("cache-1", False), ("cache-2", True)):
             yield json.dumps({"change": [host, "Redis | Write", "Redis", "redis"], "is_new_host": is_new})
         interrupt()

@@ -11,7 +11,7 @@ import pytest
 from pyinfra.facts.files import File
 from pyinfra.facts.systemd import SystemdStatus
 
-from primetime.converge import pyinfra_patches
+from primetime.converge import shared_work
 from primetime.core.paths import REPO
 
 # What the patches replace, or count on: function → the start of its source's SHA-256.
@@ -24,6 +24,8 @@ KNOWN = {
     "api.util:get_caller_frameinfo": "cc4ab439fbe1",
     "api.util:get_operation_order_from_stack": "af13fe995eb5",
     "api.arguments:all_global_arguments": "e2f365132720",
+    "api.arguments:pop_global_arguments": "acc87f2f3d50",
+    "api.operation:solve_operation_consistency": "3c54b98d907a",
     "api.util:get_file_path": "fb213d0e70c9",
     "api.operations:_run_single_op": "a72dd0911a86",
     "api.operations:run_ops": "75f64cfecd91",
@@ -65,5 +67,5 @@ def test_the_patched_functions_are_unchanged(name: str) -> None:
     ],
 )
 def test_a_fact_gets_the_same_arguments_as_from_pyinfra(command, args, kwargs) -> None:
-    given = pyinfra_patches._arguments_by_name(command, *args, **kwargs)
+    given = shared_work.arguments_by_name(command, *args, **kwargs)
     assert given == inspect.getcallargs(command, *args, **kwargs)

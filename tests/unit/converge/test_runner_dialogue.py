@@ -14,7 +14,7 @@ from primetime.core.errors import UsageError
 from primetime.inventory import lowered_limits
 from primetime.topology import load
 
-MESSAGES = ({LOWERS: ["redis-1"]}, {BEGINS: {"redis-1": "ssh_config"}}, {"error": "the end", "exit_code": 2})
+MESSAGES = ({LOWERS: ["redis-1"]}, {BEGINS: True}, {"error": "the end", "exit_code": 2})
 
 
 @pytest.mark.parametrize(("refusal", "answers"), [(None, ["confirmed", "begin"]), (UsageError("refused"), [])])
@@ -23,7 +23,6 @@ def test_a_refused_limit_leaves_the_runner_waiting(monkeypatch, tmp_path, refusa
     confirm = Mock(side_effect=refusal)
     monkeypatch.setattr(lowered_limits, "confirm", confirm)
     monkeypatch.setattr(run, "Recording", Mock())
-    monkeypatch.setattr(run.ssh, "start_login", Mock())
     with (tmp_path / "input").open("w") as runner_input:
         output = io.StringIO("".join(f"{json.dumps(message)}\n" for message in MESSAGES))
         process = SimpleNamespace(stdin=runner_input, stdout=output, wait=Mock())
