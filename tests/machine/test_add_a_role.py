@@ -123,7 +123,7 @@ def test_the_page_s_role_passes_check_and_its_own_check_notices_another_password
 def test_its_firewall_rules_follow(counter: Cli) -> None:
     rules = counter.ssh("counter-1", "nft", "list", "table", "inet", "primetime")
     assert 'udp dport 8125 accept comment "counter datagrams"' in rules
-    assert 'tcp dport 9102 accept comment "counter http"' in rules
+    assert "dport 9102" not in rules  # no host has the monitoring, and operators come through ssh
 
 
 def test_its_scrape_job_follows(counter: Cli) -> None:
