@@ -19,7 +19,7 @@ from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import Edit
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.gate, pytest.mark.long]
 
@@ -63,4 +63,4 @@ def test_no_acknowledged_event_is_lost(cluster: Edited, gateway: GatewayServer) 
         cluster.run("converge", "--purge")
         assert "primetime" not in cluster.ssh("side-1", "ls", "/var/spool")
         assert cluster.apply([Edit("count", "front", 1)])
-    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S)
+    wait_for(lambda: acknowledged <= stored(), "every acknowledged event is stored", CLUSTER_S, error=LostEvent)

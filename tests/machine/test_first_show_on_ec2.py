@@ -23,7 +23,7 @@ from tests.support.first_show.ec2_team import AUDIENCE, DOMAIN, Team, ec2_team, 
 from tests.support.first_show.steps import CLOSE, OPEN, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
 from tests.support.simulated_ec2.network import BALANCER
 from tests.support.simulated_ec2.walk import FILL_CACHE
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.long, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
 
@@ -244,7 +244,7 @@ def test_parking_is_refused_while_an_event_is_not_stored(team: Team) -> None:
         assert team.send()
     finally:
         team.aws.shell(member, "systemctl start primetime-shipper")
-    wait_for(lambda: team.ids <= team.stored_ids(), "the events are stored", CLUSTER_S)
+    wait_for(lambda: team.ids <= team.stored_ids(), "the events are stored", CLUSTER_S, error=LostEvent)
 
 
 def test_the_cluster_parks_under_traffic_with_its_data_protected(team: Team) -> None:
@@ -268,7 +268,7 @@ def test_the_cluster_wakes_at_new_addresses_with_every_id(team: Team) -> None:
     output = team.first.run("primetime up --yes")
     assert "is awake" in output and "was read back from HBase" in output and "warning: the" not in output
     assert team.send() and team.aws.node("store-1").public_ip not in old_addresses
-    wait_for(lambda: team.ids <= team.stored_ids(), "every acknowledged id is stored", CLUSTER_S)
+    wait_for(lambda: team.ids <= team.stored_ids(), "every acknowledged id is stored", CLUSTER_S, error=LostEvent)
     assert team.first.json("primetime ledger --every-id")["verdict"]["outcome"] == "proved"
     assert team.first.json("primetime plan")["steps"] == []
     assert team.first.json("primetime verify")["failed"] == []
