@@ -2,16 +2,20 @@
 
 import argparse
 import sys
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from primetime.core import outputs, program
 from primetime.core.distributions import NEWEST
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, page, project
+from primetime.core.project_file import default_topology
 from primetime.core.terminal import prompts
 from primetime.core.terminal.console import Console
 from primetime.project.scaffolds import editor_schema, new_project, own_role, pipelines
 from primetime.project.scaffolds.pipeline_location import locate
+from primetime.topology import name_in
 from primetime.topology.parsing import schema
 
 DEFAULTS = {"image": NEWEST}
@@ -30,9 +34,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--ci", choices=list(pipelines.SYSTEMS), help="in a project: add a pipeline for this system")
     parser.add_argument("--schema", action="store_true", help="in a project: write the JSON Schema of topologies")
     parser.add_argument("--deploys", metavar="TOPOLOGY", help="with --ci: the topology that the pipeline deploys")
-    parser.add_argument(
-        "--ec2", action="store_true", help="also create a production topology on EC2; asks for missing values"
-    )
+    parser.add_argument("--ec2", action="store_true", help="add a production topology on EC2; asks for missing values")
     parser.add_argument(
         "--demo", action="store_true", help="write the sales demo's topology instead of the small one, and --vagrant"
     )
@@ -61,12 +63,12 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _require_project(arguments: argparse.Namespace, needs_project: bool) -> None:
-    describes_new_project = arguments.name is not None or arguments.ec2 or arguments.demo
+    describes_new_project = arguments.name is not None or arguments.demo
     if needs_project and describes_new_project:
         raise UsageError(
             "--role and --ci add to an existing project", hint="create the project first, and run this in it"
         )
-    if describes_new_project or not (needs_project or arguments.schema or _chosen_parts(arguments)):
+    if describes_new_project or not (needs_project or arguments.ec2 or arguments.schema or _chosen_parts(arguments)):
         raise UsageError(
             "init needs the name of a new folder, --role or --ci", f"see {program.command('init', '--help')}"
         )
@@ -85,6 +87,8 @@ def _chosen_parts(arguments: argparse.Namespace) -> dict[str, str]:
 
 def _add_to_project(arguments: argparse.Namespace, console: Console) -> list[str]:
     made = _write_all(project(), _chosen_parts(arguments), console)
+    if arguments.ec2:
+        made += _add_production(arguments, console)
     if arguments.role is not None:
         made += _add_role(arguments.role, console)
     if arguments.ci:
@@ -94,6 +98,24 @@ def _add_to_project(arguments: argparse.Namespace, console: Console) -> list[str
         console.print(f"written: {project() / schema.FILE}")
         made.append(schema.FILE)
     return made
+
+
+def _add_production(arguments: argparse.Namespace, console: Console) -> list[str]:
+    name = new_project.production_name(name_in(default_topology()))
+    made = _write_all(project(), new_project.production_file(name, _ask_for_ec2(arguments)), console)
+    _print_steps_on_ec2(name, program.command, console)
+    return made
+
+
+def _ask_for_ec2(arguments: argparse.Namespace) -> dict[str, str]:
+    given = {answer: getattr(arguments, answer) or DEFAULTS.get(answer) for answer in ANSWERS}
+    return {answer: value or _prompt(answer) for answer, value in given.items()}
+
+
+def _print_steps_on_ec2(topology: str, command: Callable[..., str], console: Console) -> None:
+    console.print(f"its size and price, without an AWS account: {command('show', 'capacity', '-t', topology)}")
+    plan = command("plan", "-t", topology)
+    console.print(f"on EC2, with the credentials and permissions of {page('run/first-show.md')}: {plan}")
 
 
 def _add_pipeline(arguments: argparse.Namespace, console: Console) -> list[str]:
@@ -132,14 +154,13 @@ def _add_role(name: str, console: Console) -> list[str]:
 
 
 def _new_project(folder: Path, arguments: argparse.Namespace, console: Console) -> list[str]:
-    given = {answer: getattr(arguments, answer) or DEFAULTS.get(answer) for answer in ANSWERS}
-    ec2 = {answer: value or _prompt(answer) for answer, value in given.items()} if arguments.ec2 else None
+    ec2 = _ask_for_ec2(arguments) if arguments.ec2 else None
     files = new_project.files_of(folder.name, ec2, demo=arguments.demo) | _chosen_parts(arguments)
     made = _write_all(folder, files, console)
     console.print(f"next: {program.command_in(arguments.name, 'demo' if arguments.demo else 'up')}")
     if ec2:
-        plan = program.command_in(arguments.name, "plan", "-t", f"{folder.name}-production")
-        console.print(f"on EC2, with the credentials and permissions of {page('run/first-show.md')}: {plan}")
+        production = new_project.production_name(folder.name)
+        _print_steps_on_ec2(production, partial(program.command_in, arguments.name), console)
     return made
 
 

@@ -57,18 +57,30 @@ def files_of(name: str, ec2: Mapping[str, str] | None = None, *, demo: bool = Fa
 
     With `demo`, the local topology is that of the sales demo, and Vagrant can start it.
     """
-    topologies = {name: _demo(name) if demo else _local(name)}
-    if ec2:
-        topologies[f"{name}-production"] = _production(f"{name}-production", ec2)
     files = {PROJECT_FILE: f'topology = "{name}"\nversion = "{VERSION}"  # of primetime, at least\n'}
-    for topology, text in topologies.items():
-        file = f"inventories/{topology}.yml"
-        parse(text, file)
-        files[file] = schema.REFERENCE + text
+    files |= _topology_file(name, _demo(name) if demo else _local(name))
+    if ec2:
+        files |= production_file(production_name(name), ec2)
     files |= {".gitignore": GITIGNORE, schema.FILE: schema.text()}
     if demo:
         files |= _vagrant_files()
     return files
+
+
+def production_name(local_name: str) -> str:
+    return f"{local_name.removesuffix('-production')}-production"
+
+
+def production_file(name: str, ec2: Mapping[str, str]) -> dict[str, str]:
+    """Path → text of a topology on EC2."""
+    return _topology_file(name, _production(name, ec2))
+
+
+def _topology_file(name: str, text: str) -> dict[str, str]:
+    """Raises UsageError if the text is no valid topology."""
+    file = f"inventories/{name}.yml"
+    parse(text, file)
+    return {file: schema.REFERENCE + text}
 
 
 def _drill_files() -> dict[str, str]:

@@ -47,6 +47,17 @@ def test_a_new_project_has_few_lines_in_git_and_ec2_adds_one_file(tmp_path: Path
     assert sum(local.values()) <= 100 and sum(on_ec2.values()) <= 200
 
 
+def test_an_existing_project_gets_the_same_production_later(tmp_path: Path, monkeypatch, capsys) -> None:
+    at_once, later = made(tmp_path / "a" / "tv", *EC2), made(tmp_path / "b" / "tv")
+    monkeypatch.setenv(PROJECT_VARIABLE, str(later))
+    init.add(parser := ArgumentParser())
+    capsys.readouterr()
+    assert init.run(parser.parse_args(EC2), Console(as_json=False)) == 0
+    file = "inventories/tv-production.yml"
+    assert (later / file).read_text() == (at_once / file).read_text()
+    assert "show capacity -t tv-production" in capsys.readouterr().out
+
+
 def test_the_topology_has_the_folder_s_name_and_a_poll(tmp_path: Path) -> None:
     topology = load(str(made(tmp_path / "my-show") / "inventories" / "my-show.yml"))
     assert (topology.name, list(topology.polls)) == ("my-show", ["final"])
