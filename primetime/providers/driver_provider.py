@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
-from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE
+from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE, home
 from primetime.core.progress import Progress
 from primetime.core.refusals import OtherCluster
 from primetime.inventory.availability import mark_silent_hosts
@@ -100,6 +100,16 @@ class ThisMachineProvider(DriverProvider):
         """The start of the result of `down`, from before it runs. `confirm_deleted` completes it."""
         outcome = "deleted" if remembered(self.topology.name) else "had no hosts to delete"
         return Deleted(lines=[f"{self.topology.name} {outcome}"])
+
+    def _describe_nothing_left(self, searched: str) -> str:
+        """The secrets outlive the hosts, because a backup needs its key, and a person has set some of them."""
+        from primetime.topology.secrets import topology as secrets  # imported late, like doctor
+        from primetime.topology.secrets.store import Store
+
+        store = secrets.store(self.topology)
+        has_secrets = isinstance(store, Store) and store.file.exists()
+        kept = f" but its secrets, which {home()} keeps for the next up" if has_secrets else ""
+        return f"nothing left behind ({searched}){kept}"
 
     def check_stop(self) -> None:
         """Raise PrimetimeError if `stop` cannot work. This runs before the lock is taken."""

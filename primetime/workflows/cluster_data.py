@@ -217,7 +217,12 @@ class _Cluster:
 
         can_drain = saves and self._answering("shipper") and self._answering("hbase_regionserver")
         within_s = scale_by_load(STORED_S) if can_drain else 0
-        wait_while(describe_all, within_s, POLL_S, self.reporter.progress)
+        then = "deletes" if self.options.purge else "needs --purge to delete"
+
+        def report(text: str) -> None:
+            self.reporter.progress(f"{text} (for up to {within_s:.0f} s, and then it {then} the rest)")
+
+        wait_while(describe_all, within_s, POLL_S, report)
         return [copies[name] for name in spools if name in copies]
 
     def _is_shipper_stopped(self, name: str) -> bool:

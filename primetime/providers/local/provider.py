@@ -194,8 +194,9 @@ class LocalProvider(ThisMachineProvider):
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         optional_groups.forget(self.topology.name)
         left = hosts.remaining(self.topology)
-        lines = [f"left behind: {thing}" for thing in left]
-        return Deleted(left=left, lines=lines or ["; ".join([*deleted.lines, f"nothing left behind ({_SEARCHED})"])])
+        if left:
+            return Deleted(left=left, lines=[f"left behind: {thing}" for thing in left])
+        return Deleted(lines=["; ".join([*deleted.lines, self._describe_nothing_left(_SEARCHED)])])
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         from primetime.providers.decommission import leave  # imported late: it loads HBase's clients

@@ -101,7 +101,7 @@ class ProcessesProvider(ThisMachineProvider):
     def confirm_deleted(self, deleted: Deleted) -> Deleted:
         if (folder := self._driver.folder).exists():
             return Deleted(left=[str(folder)], lines=[f"left behind: {folder}"])
-        return replace(deleted, lines=["; ".join([*deleted.lines, "nothing left behind (processes, files)"])])
+        return replace(deleted, lines=["; ".join([*deleted.lines, self._describe_nothing_left("processes, files")])])
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         raise self.topology.needs_hosts("down --node")

@@ -11,6 +11,7 @@ from primetime.providers import decommission, doctor
 from primetime.providers.base import Deleted, DownOptions, provider_for
 from primetime.providers.local import hosts
 from primetime.topology import load
+from primetime.topology.secrets import topology as secrets
 from primetime.verify.run import group_sizes, summarise
 
 
@@ -47,6 +48,15 @@ def test_down_says_deleted_only_of_a_cluster_that_existed(monkeypatch, no_local_
     local = provider_for(load("ha"))
     [line] = local.confirm_deleted(local.down(DownOptions(), Console(False))).lines
     assert line.startswith(f"ha {outcome}; nothing left behind")
+
+
+def test_down_says_that_the_secrets_stay(monkeypatch, no_local_hosts, tmp_path):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
+    monkeypatch.setattr(hosts, "remaining", lambda _: [])
+    local = provider_for(load("ha"))
+    assert "secrets" not in local.confirm_deleted(Deleted()).lines[0]
+    secrets.make_missing(local.topology)
+    assert f"but its secrets, which {tmp_path} keeps" in local.confirm_deleted(Deleted()).lines[0]
 
 
 @pytest.mark.parametrize("members", [0, 1, 2])

@@ -1,10 +1,12 @@
 """Without any protective key, no only copy goes without `--purge` or an answered question, and the rest goes freely."""
 
 import random
+import re
 from collections import Counter
 
 import pytest
 
+from primetime.core.terminal.console import Console
 from primetime.workflows import cluster_data
 from primetime.workflows.changing import changing
 from primetime.workflows.demo import local
@@ -107,6 +109,15 @@ def test_a_script_learns_what_it_would_lose_and_a_dry_run_says_the_same(cluster)
     assert f"down would delete the only copy of {', and of '.join(expected)}: add --purge" in cluster.guarded.stderr
     assert cluster.run("down", "--dry-run")["only_copies"] == expected
     assert "without --dry-run, this is refused" in cluster.guarded.stderr
+
+
+def test_down_says_how_long_it_waits_for_a_spool_and_what_follows(cluster, monkeypatch):
+    steps = []
+    monkeypatch.setattr(Console, "progress", lambda _, text: steps.append(text))
+    monkeypatch.setattr(cluster_data, "wait_while", lambda look, _limit, _pause, report: report(look()))
+    cluster.vote("edge-2")
+    assert cluster.run("down", "--yes") == "only_copy"
+    assert re.search(r"spool of edge-2 \(for up to \d+ s, and then it needs --purge", "\n".join(steps))
 
 
 @pytest.mark.parametrize("shipper", ["active", "inactive"])
