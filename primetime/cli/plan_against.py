@@ -2,6 +2,9 @@
 
 import argparse
 import json
+import textwrap
+from collections.abc import Iterator
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +14,8 @@ from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
 from primetime.topology.parsing import inheritance, yaml_source
 
+_wrap = textwrap.TextWrapper(width=45, break_long_words=False, break_on_hyphens=False).wrap
+
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.save:
@@ -18,7 +23,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     other = load(arguments.against)
     topology = load(arguments.topology)
     changes = masked_data(list(inheritance.differences(_data(other), _data(topology))))
-    rows = [(key, _text(theirs), _text(ours)) for key, theirs, ours in changes]
+    rows = [row for key, theirs, ours in changes for row in _wrap_row(key, _text(theirs), _text(ours))]
     console.print(table(rows, ("key", other.given, topology.given)) if rows else "no differences")
     differences = [{"key": key, "against": theirs, "value": ours} for key, theirs, ours in changes]
     console.result({"topology": topology.name, "against": other.name, "differences": differences})
@@ -31,5 +36,12 @@ def _data(topology: Topology) -> Any:
     return json.loads(json.dumps({**data, "settings": dict(topology.settings)}, default=str))
 
 
+def _wrap_row(key: str, theirs: str, ours: str) -> Iterator[tuple[str, str, str]]:
+    """A long value goes on in the next lines, so that it does not widen every row."""
+    return zip_longest([key], _wrap(theirs), _wrap(ours), fillvalue="")
+
+
 def _text(value: Any) -> str:
-    return "-" if value is None else value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
+    if value is None:
+        return "-"
+    return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)

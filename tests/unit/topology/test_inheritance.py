@@ -123,6 +123,17 @@ def test_plan_prints_how_two_topologies_differ(staging: str, capsys: pytest.Capt
     }
 
 
+def test_a_long_difference_does_not_widen_the_table(tmp_path: Path, staging: str, capsys) -> None:
+    shows = [f"show-{number}" for number in range(30)]
+    many = Path(staging).with_name("many.yml")
+    many.write_text(f"extends: base\nname: many\nshows: {shows}\n")
+    plan.add(parser := argparse.ArgumentParser())
+    assert plan.run(parser.parse_args(["-t", str(many), "--against", staging]), Console(as_json=False)) == 0
+    printed = capsys.readouterr().out
+    assert re.findall(r"show-\d+", printed) == shows
+    assert max(len(re.sub(r"  +", "", line)) for line in printed.splitlines()[1:]) < 120
+
+
 FLOW = "{{source: {}, sink: {}, region: eu-west-1}}".format
 WRITES, READS, OTHER = (
     FLOW("spool", "'kinesis:live'"),
