@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from bisect import bisect_right
+from collections.abc import Collection, Iterator, Sequence
 from datetime import datetime
+from functools import partial
 from itertools import islice
+from operator import itemgetter
 
 from primetime.core.event import DRILL_SHOW, SALTS, rows_of_show
 from primetime.core.latest_shows import CalendarEntry, bare_names, rank, start_of
@@ -12,6 +15,7 @@ from primetime.core.latest_shows import Past as Past
 from primetime.storage.hbase import Hbase
 from primetime.storage.tables import erasures
 from primetime.storage.tables.ledger import TABLE
+from primetime.storage.tables.slices import SMALL_SCANS, read_slices
 from primetime.topology import Topology
 from primetime.topology.shows import series
 
@@ -47,9 +51,11 @@ def old(hbase: Hbase, topology: Topology, now: datetime) -> list[Past]:
     has_only_age_limit = topology.keep_days and not topology.keep_shows
     old_shows = []
     kept_broadcasts = 0
+    received = received_shows(hbase)
+    stored = find_stored(hbase, [past.show for past in received])  # the ledger also has deleted shows
     # A drill, a small test or a future broadcast is no real broadcast, so it uses up none of `keep_shows`.
-    for past, is_real_broadcast in rank(received_shows(hbase), calendar, now).items():
-        if past.show in bare_names(calendar) or not is_stored(hbase, past.show):  # the ledger also has deleted shows
+    for past, is_real_broadcast in rank(received, calendar, now).items():
+        if past.show in bare_names(calendar) or past.show not in stored:
             continue
         is_too_old = is_past_keep_days(topology, _broadcast_ms(past.show, calendar) or past.last_ms, now)
         is_one_too_many = not has_only_age_limit and kept_broadcasts >= topology.keep_shows
@@ -74,17 +80,47 @@ def stored_since_ms(hbase: Hbase, calendar: Sequence[CalendarEntry]) -> dict[str
     for _, name, _, time_ms in hbase.scan(TABLE, b"", b"", prefix=_READ):
         in_ledger.setdefault(name.removeprefix(_READ).decode(), []).append(time_ms)
     since_ms = {}
-    for show in sorted(in_ledger.keys() - {DRILL_SHOW}):
+    for show in sorted(find_stored(hbase, in_ledger.keys() - {DRILL_SHOW})):
         if start_ms := _broadcast_ms(show, calendar):
-            if is_stored(hbase, show):
-                since_ms[show] = start_ms
+            since_ms[show] = start_ms
         elif sample := list(_sample_ms(hbase, show)):
             since_ms[show] = min(sample + [ms for ms in in_ledger[show] if ms > deleted_ms.get(show, -1)])
     return since_ms
 
 
 def is_stored(hbase: Hbase, show: str) -> bool:
-    return next(_sample_ms(hbase, show), None) is not None
+    return bool(find_stored(hbase, [show]))
+
+
+def find_stored(hbase: Hbase, shows: Collection[str]) -> set[str]:
+    """Those of the shows that have an event.
+
+    A real show has one in the first slice. The others are tiny or deleted, and are looked for together in each slice.
+    """
+    names = sorted(shows, key=lambda show: rows_of_show(0, show))
+
+    def in_first_slice(client: Hbase, index: int) -> Iterator[str]:
+        return _find_in_slice(client, 0, [names[index]])
+
+    stored = set(read_slices(hbase, in_first_slice, range(len(names)), SMALL_SCANS))
+    others = [show for show in names if show not in stored]
+    if others:
+        in_slice = partial(_find_in_slice, shows=others)
+        stored.update(read_slices(hbase, in_slice, range(1, SALTS), SMALL_SCANS))
+    return stored
+
+
+def _find_in_slice(hbase: Hbase, slice_: int, shows: Sequence[str]) -> Iterator[str]:
+    """`shows` have the order of their rows. The next row that exists settles all shows that begin before it."""
+    ranges = [rows_of_show(slice_, show) for show in shows]
+    settled = 0
+    while settled < len(shows):
+        row = hbase.first_row("events", ranges[settled][0], ranges[-1][1])
+        if row is None:
+            return
+        settled = bisect_right(ranges, row, key=itemgetter(0))
+        if row < ranges[settled - 1][1]:
+            yield shows[settled - 1]
 
 
 def _sample_ms(hbase: Hbase, show: str) -> Iterator[int]:

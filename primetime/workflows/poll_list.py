@@ -12,7 +12,7 @@ from primetime.inventory.model import Inventory
 from primetime.shows.polls import cluster_stores
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S
 from primetime.shows.polls.stores import HBASE, Stores
-from primetime.shows.retention import is_stored, received_shows
+from primetime.shows.retention import find_stored, received_shows
 from primetime.storage.polls.records import Poll, parse_polls
 from primetime.topology import Topology
 from primetime.topology.shows import series
@@ -50,7 +50,7 @@ def _stored_shows(stores: Stores) -> list[str]:
     if HBASE not in stores.failures:
         with stores.recording_failure(HBASE):
             names = [stores.show] if stores.show else [past.show for past in received_shows(stores.hbase)]
-            stored = [name for name in names if is_stored(stores.hbase, name)]
+            stored = sorted(find_stored(stores.hbase, names))
     return stored
 
 

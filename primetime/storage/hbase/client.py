@@ -27,7 +27,7 @@ from primetime.storage.hbase.encoding import (
     validated_size,
 )
 from primetime.storage.hbase.key_values import KeyValues, ScannedCell, in_pages, is_after
-from primetime.storage.hbase.paging import MAX_PARTS, PART_CELLS, Paging
+from primetime.storage.hbase.paging import MAX_PARTS, MIN_PARTS, PART_CELLS, Paging
 from primetime.storage.hbase.regions import META
 from primetime.storage.hbase.thrift_gateway import Address, Gateway, HbaseUnavailable, NoSuchTable
 
@@ -143,7 +143,15 @@ class Hbase:
 
     def scan_few(self, table: str, start: bytes, stop: bytes) -> Iterator[ScannedCell]:
         """Like `scan`, for some small cells. It usually takes one round trip, and no further connection."""
-        return self.scan(table, start, stop, paging=Paging(MAX_PARTS))
+        return self._scan_small(table, start, stop, keys_only=False, parts=MAX_PARTS)
+
+    def first_row(self, table: str, start: bytes, stop: bytes) -> bytes | None:
+        """Return the key of the first row in a range, if there is one. It takes one small response."""
+        cells = self._scan_small(table, start, stop, keys_only=True, parts=MIN_PARTS)
+        return next((row for row, *_ in cells), None)
+
+    def _scan_small(self, table: str, start: bytes, stop: bytes, keys_only: bool, parts: int) -> Iterator[ScannedCell]:
+        return self.scan(table, start, stop, keys_only=keys_only, paging=Paging(parts))
 
     def versions(
         self, table: str, start: bytes, stop: bytes, since_ms: int = 0, until_ms: int = LATEST_MS, hint: Hint = NO_HINT

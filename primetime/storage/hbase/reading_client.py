@@ -14,7 +14,7 @@ from primetime.storage.hbase import scan_request
 from primetime.storage.hbase.client import Hbase
 from primetime.storage.hbase.encoding import LATEST_MS, NO_HINT, Hint, Period
 from primetime.storage.hbase.key_values import KeyValues, ScannedCell, in_pages, is_after
-from primetime.storage.hbase.paging import MAX_PARTS, Paging
+from primetime.storage.hbase.paging import Paging
 from primetime.storage.hbase.region_servers import RegionServers
 from primetime.storage.hbase.regions import Server, region_offline_error
 from primetime.storage.hbase.regionserver_client import DirectHbase
@@ -73,9 +73,8 @@ class ReadingHbase(Hbase):
         for page in self._pages(table, start, stop, prefix, keys_only, paging):
             yield from page.cells()
 
-    def scan_few(self, table: str, start: bytes, stop: bytes) -> Iterator[ScannedCell]:
-        """See Hbase.scan_few."""
-        return super().scan(table, start, stop, paging=Paging(MAX_PARTS))
+    def _scan_small(self, table: str, start: bytes, stop: bytes, keys_only: bool, parts: int) -> Iterator[ScannedCell]:
+        return super().scan(table, start, stop, keys_only=keys_only, paging=Paging(parts))
 
     def pages(self, table: str, start: bytes, stop: bytes, paging: Paging | None = None) -> Iterator[KeyValues]:
         """See Hbase.pages."""

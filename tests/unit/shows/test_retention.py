@@ -1,10 +1,14 @@
 """Old shows are those before the latest ones, and no show that phones may still send to."""
 
 import json
+import random
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
-from primetime.shows.retention import may_receive, old, received_shows, stored_since_ms
+import pytest
+
+from primetime.core.event import SALTS, row_prefix
+from primetime.shows.retention import find_stored, may_receive, old, received_shows, stored_since_ms
 from primetime.storage.tables import erasures
 from primetime.storage.tables.ledger import TABLE
 from primetime.topology import Topology
@@ -75,6 +79,31 @@ def test_names_that_someone_made_up_do_not_displace_a_show() -> None:
 
 def test_drills_do_not_displace_a_show() -> None:
     assert names(stored(a=5000, b=5000, drill=5000), 1, "drill") == ["a"]
+
+
+def with_rows(slices: dict[str, range | list[int]]) -> ReadHbase:
+    hbase = ReadHbase()
+    for show, numbers in slices.items():
+        hbase.put("events", {row_prefix(number, show.encode(), 7): [(b"id", b"{}", 1)] for number in numbers})
+    hbase.calls.clear()
+    return hbase
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_show_is_found_by_one_event_in_any_slice_and_never_by_its_neighbour_s(seed: int) -> None:
+    draw = random.Random(seed)
+    shows = ["a", "a-1", "a-10", "a-2", "a0", "b", "b-1", "bb", "c", "quiz", "quiz-20261128", "z"]
+    slices = {show: [draw.choice((0, 1, SALTS - 1))] for show in draw.sample(shows, 6)}
+    asked = draw.sample(shows, 9)
+    assert find_stored(with_rows(slices), asked) == slices.keys() & asked
+
+
+def test_deleted_shows_cost_one_request_each_and_one_for_each_slice_together() -> None:
+    shows = [f"quiz-{number:03}" for number in range(200)]
+    hbase = with_rows(dict.fromkeys(shows[-3:], range(SALTS)))
+    assert find_stored(hbase, shows) == set(shows[-3:])
+    assert len(hbase.calls) == len(shows) + SALTS - 1
+    assert find_stored(hbase, []) == set()
 
 
 def test_deleted_shows_do_not_count() -> None:

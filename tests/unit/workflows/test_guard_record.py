@@ -250,7 +250,7 @@ def test_the_live_page_keeps_to_its_cluster_and_spares_a_protected_show(cluster,
 )
 def test_a_show_is_old_only_by_both_file_and_record(cluster, monkeypatch, recorded, old):
     monkeypatch.setattr(retention, "received_shows", lambda _: [retention.Past(show, 5, -ord(show)) for show in "abcd"])
-    monkeypatch.setattr(retention, "is_stored", lambda *_: True)
+    monkeypatch.setattr(retention, "find_stored", lambda _, shows: set(shows))
     cluster.declare(protect_data=True, **recorded)
     cluster.apply()
     cluster.declare(keep_shows=1)
@@ -266,7 +266,7 @@ def test_a_show_is_old_only_by_both_file_and_record(cluster, monkeypatch, record
 def test_keep_days_deletes_more_only_after_it_is_applied(cluster, monkeypatch, recorded, old):
     shows = [retention.Past(show, 5, time.time() * 1000 - at * 10 * retention.DAY_MS) for at, show in enumerate("abc")]
     monkeypatch.setattr(retention, "received_shows", lambda _: shows)
-    monkeypatch.setattr(retention, "is_stored", lambda *_: True)
+    monkeypatch.setattr(retention, "find_stored", lambda _, shows: set(shows))
     cluster.declare(protect_data=True, **recorded)
     cluster.apply()
     cluster.declare(keep_days=5)
