@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
@@ -15,12 +16,16 @@ if TYPE_CHECKING:
 KEY = "polls"
 VERSION = "version"
 
+_ALL_AT_ONCE = 10**8  # fields of one HSCAN, which is then atomic
+
 
 def read(client: redis.Redis, show: str = "") -> Records:
     """Return the records of one show, or of all."""
+    if show:  # a season's records have megabytes
+        pattern = re.sub(r"[][*?\\]", r"\\\g<0>", show)
+        return dict(client.hscan_iter(KEY, f"{pattern}:*", _ALL_AT_ONCE))
     fields: Any = client.hgetall(KEY)
-    prefix = f"{show}:" if show else ""
-    return {key: text for key, text in fields.items() if key != VERSION and key.startswith(prefix)}
+    return {key: text for key, text in fields.items() if key != VERSION}
 
 
 def version(client: redis.Redis) -> str:

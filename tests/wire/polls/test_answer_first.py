@@ -54,6 +54,18 @@ def test_both_stores_and_the_collectors_are_asked_side_by_side(studio, monkeypat
     assert studio.poll("close").code == 0 and len(met) == 3
 
 
+def test_redis_sends_only_the_records_of_the_show_in_one_answer(studio, server, monkeypatch):
+    client = server.client("controller")
+    own = in_redis.read(client, studio.show)
+    in_redis.add(client, {f"{studio.show}-{number}:final:opened-1": "{}" for number in range(2000)})
+    answers, execute = [], client.execute_command
+    monkeypatch.setattr(
+        client, "execute_command", lambda *given, **named: answers.append(execute(*given, **named)) or answers[-1]
+    )
+    assert own and in_redis.read(client, studio.show) == own and answers == [(0, own)]
+    assert [in_redis.read(client, pattern) for pattern in ("*", "[a-z]*", "\\")] == [{}] * 3
+
+
 def test_the_warehouse_gets_a_result_after_it_is_printed_and_also_if_that_fails(studio, monkeypatch):
     printed = []
     precede(monkeypatch, polls, "_copy_to_warehouse", lambda *_: printed.append(sys.stdout.buffer.getvalue().decode()))
