@@ -32,9 +32,10 @@ def encode(entries: Iterable[Entry]) -> str:
 def decode(text: str) -> list[Entry]:
     """Each entry once, oldest first. Lines that a crash has cut short are left out."""
     entries = {}
-    for line in text.splitlines():
+    names = [field.name for field in fields(Entry)]
+    for line in dict.fromkeys(text.splitlines()):  # each server has a copy
         with suppress(ValueError, KeyError, TypeError, AttributeError):
             plain = json.loads(line)
             plain["changes"] = tuple(map(str, plain.get("changes", ())))
-            entries[str(plain["id"])] = Entry(*(plain[field.name] for field in fields(Entry)))
+            entries[str(plain["id"])] = Entry(*(plain[name] for name in names))
     return [entries[key] for key in sorted(entries)]

@@ -49,8 +49,11 @@ def append(site: Site, entries: Sequence[Entry], within_s: float) -> None:
         raise PrimetimeError(f"no server of {site.topology} has answered")
 
 
-def read(site: Site) -> list[Entry]:
-    """The entries on all servers that answer. PrimetimeError if none does, and one may be claimed."""
+def read(site: Site, last: int = 0) -> list[Entry]:
+    """The entries on all servers that answer. PrimetimeError if none does, and one may be claimed.
+
+    With `last`, each server sends only so many of its newest.
+    """
     servers = site.survey()
     keepers = [server for server in servers if server.keeps_state]
     silent = [server for server in servers if server.state == UNREACHABLE]
@@ -59,19 +62,22 @@ def read(site: Site) -> list[Entry]:
             f"{site.topology} keeps its history on its servers, but no claimed server answers",
             hint=f"{silent[0].server} {silent[0].problem}",
         )
-    return history.decode("\n".join(in_parallel(_text, keepers)))
+    return history.decode("\n".join(in_parallel(lambda keeper: _text(keeper, last), keepers)))
 
 
 def share(keepers: Sequence[ReachedServer]) -> None:
     """Give each of these servers the entries that only others have."""
     texts = in_parallel(_text, keepers)
     every = history.decode("\n".join(texts))
-    lacking = [(each, set(every).difference(history.decode(text))) for each, text in zip(keepers, texts, strict=True)]
+    by_text = {text: set(every).difference(history.decode(text)) for text in set(texts)}  # most are equal
+    lacking = [(each, by_text[text]) for each, text in zip(keepers, texts, strict=True)]
     in_parallel(lambda pair: pair[1] and pair[0].run(_in_sh(_APPEND), history.encode(pair[1])), lacking)
 
 
-def _text(reached: ReachedServer) -> str:
-    return reached.run(f"test ! -e {FILE} || cat {FILE}")
+def _text(reached: ReachedServer, last: int = 0) -> str:
+    # A complete line begins with its id and ends with a number or a list. An entry that has waited is appended late.
+    newest = f"""LC_ALL=C sed -n '/^{{"id": ".*[]0-9]}}$/p' {FILE} | LC_ALL=C sort -u | tail -n {last}"""
+    return reached.run(f"set -o pipefail; test ! -e {FILE} || {newest if last else f'cat {FILE}'}")
 
 
 def _in_sh(script: str) -> str:

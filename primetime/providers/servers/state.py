@@ -50,7 +50,7 @@ class ServersState(LocalState):
         on_servers.append(self._site, entries, within_s)
 
     def read_history(self, last: int, known: Collection[str]) -> list[Entry]:
-        return on_servers.read(self._site)
+        return on_servers.read(self._site, 0 if known else last)
 
     def write_releases(self, text: str, versions: Collection[str]) -> None:
         super().write_releases(text, versions)
