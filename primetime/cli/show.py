@@ -14,7 +14,6 @@ from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
 from primetime.topology.shows import needed_hosts, web_hosts
 from primetime.topology.shows.schedule import Change
-from primetime.workflows import show_calendar
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -174,6 +173,8 @@ def _ready(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _freeze(arguments: argparse.Namespace, console: Console) -> int:
+    from primetime.workflows import show_calendar  # imported here for a quick start of the other actions
+
     topology = load(arguments.topology)
     changed = show_calendar.freeze(topology, not arguments.end)
     word = "no longer frozen (the calendar applies)" if arguments.end else "frozen (members stay)"
@@ -186,6 +187,8 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
+    from primetime.workflows import show_calendar  # imported here for a quick start of the other actions
+
     topology = load(arguments.topology)
     since = arguments.since or datetime.now(UTC)
     until = show_calendar.end_of_period(since, arguments.days)
@@ -218,6 +221,7 @@ def _describe_empty_period(since: datetime, until: datetime) -> str:
 
 def _launch_times(topology: Topology, console: Console) -> dict[str, Any]:
     from primetime.providers.ec2.scaling import launch_times
+    from primetime.workflows import show_calendar
 
     launches = show_calendar.recent_launches(topology)
     short = launches.too_short(topology.timed)

@@ -11,10 +11,11 @@ from primetime.providers.ec2 import kinds
 from primetime.providers.ec2.boot.base_images import RELEASES
 from primetime.providers.ec2.kinds.action import SCHEDULED
 from primetime.providers.ec2.kinds.dns_record import dns_alias
-from primetime.providers.ec2.kinds.template import ROOT_DEVICE, ROOT_GB
+from primetime.providers.ec2.kinds.template import ROOT_DEVICE
 from primetime.providers.ec2.resources.cloudformation_values import Json, logical_id
 from primetime.providers.ec2.resources.resource import Resource
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2.cluster import ROOT_GB
 
 
 def template(topology: Topology, resources: Iterable[Resource]) -> Json:

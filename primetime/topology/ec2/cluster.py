@@ -25,6 +25,7 @@ from primetime.topology.shows.sizing import Sizing
 
 # at most 242 characters, so that the name of the owner's record (_primetime.NAME) has at most 253
 HOST_NAME = re.compile(r"(?=.{,242}$)([a-z0-9]([a-z0-9-]{,61}[a-z0-9])?\.)+[a-z][a-z0-9-]{,61}[a-z0-9]")
+ROOT_GB = 20  # of each instance: system, jars, logs; Debian's images have 8
 _SHARED = IPv4Network("100.64.0.0/10")  # RFC 6598: not routed on the internet, and used by VPNs
 _PREFIXES = range(16, 25)
 

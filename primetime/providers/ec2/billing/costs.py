@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING, Any
 from primetime.core import program
 from primetime.core.plurals import plural
 from primetime.providers.ec2.billing.prices import MONTH_H, RESERVED_UNIT, Bill, cost, prices
-from primetime.providers.ec2.kinds.template import ROOT_GB
 from primetime.providers.ec2.preflight import core_quotas
 from primetime.providers.ec2.preflight.core_quotas import Quota
 from primetime.providers.ec2.resources.traffic import balanced_endpoints, exposed_endpoints
 from primetime.topology import Topology, cloud_of
-from primetime.topology.ec2.cluster import Cloud
+from primetime.topology.ec2.cluster import ROOT_GB, Cloud
 from primetime.topology.ec2.schedule import LONGEST_LEAD, calendar, size_at
 from primetime.topology.shows import crowds
 from primetime.topology.shows.schedule import YEAR, Broadcast, broadcasts, next_broadcasts
@@ -150,11 +149,12 @@ class Costs:
 
 def sum_up(periods: Periods, region: str, digits: int = 2) -> float | None:
     """US dollars for the items whose prices are known. None if that of an instance type, or every one, is unknown."""
-    bills = [bill for _, bill in periods]
+    bills = {bill for _, bill in periods}  # a month has hundreds of periods, but few different bills
     if cost({size for bill in bills for size in bill.sizes}, region).unknown:
         return None
-    dollars = sum(hours * bill.cost(region).per_hour for hours, bill in periods)
-    is_unknown = not dollars and any(bill.cost(region).unknown for bill in bills)
+    hourly = {bill: bill.cost(region) for bill in bills}
+    dollars = sum(hours * hourly[bill].per_hour for hours, bill in periods)
+    is_unknown = not dollars and any(each.unknown for each in hourly.values())
     return None if is_unknown else round(dollars, digits)
 
 

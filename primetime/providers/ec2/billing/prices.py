@@ -12,10 +12,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cache
+from importlib import metadata
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
-
-import libcloud
 
 from primetime.core.files import read_json, write_json
 from primetime.core.paths import home
@@ -98,9 +97,10 @@ def _file() -> Path:
 
 @cache
 def _table() -> dict[str, Any]:
-    path = Path(libcloud.__file__).parent / "data" / "pricing.json"
-    table: dict[str, Any] = json.loads(path.read_text())
-    return table
+    """libcloud's table, with its `source`. Importing libcloud would take longer than reading that."""
+    package = metadata.distribution("apache-libcloud")
+    table: dict[str, Any] = json.loads(package.locate_file("libcloud/data/pricing.json").read_text())
+    return table | {"source": f"libcloud {package.version} pricing.json"}
 
 
 def refresh(things: Iterable[str], region: str, driver: PriceListDriver) -> None:
@@ -125,7 +125,7 @@ def price(thing: str, region: str) -> Price:
     table = _table()
     found = table["compute"]["ec2_linux"].get(thing, {}).get(region) or None  # an entry of 0 means unknown
     date = datetime.fromtimestamp(int(table["updated"]), UTC).date().isoformat()
-    return Price(thing, region, float(found) if found else None, f"libcloud {libcloud.__version__} pricing.json", date)
+    return Price(thing, region, float(found) if found else None, table["source"], date)
 
 
 def prices(things: Iterable[str], region: str) -> list[Price]:

@@ -26,12 +26,11 @@ from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.providers.ec2.scaling.show_risks import record_image
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2 import names as ec2_names
-from primetime.topology.ec2.cluster import Cloud, CloudGroup
+from primetime.topology.ec2.cluster import ROOT_GB, Cloud, CloudGroup
 
 DIGEST = "primetime:digest"
 CONFIGURE = "configure"  # the hook that holds a new machine until its roles are verified
 ROOT_DEVICE = "/dev/xvda"  # of Debian's images
-ROOT_GB = 20  # system, jars, logs; Debian's images have 8
 METADATA_OPTIONS = {"HttpTokens": "required", "HttpPutResponseHopLimit": 1}
 # machine settings that `up --prepare` creates, as parameters of an exported template
 PARAMETERS_OF_MACHINES = {

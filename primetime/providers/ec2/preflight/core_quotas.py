@@ -6,11 +6,14 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
-from primetime.drivers.aws.ec2 import Ec2Driver, ec2_filters
 from primetime.drivers.aws.query_protocol import untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.topology.ec2.cluster import CloudGroup
+
+if TYPE_CHECKING:
+    from primetime.drivers.aws.ec2 import Ec2Driver
 
 ON_DEMAND = "on-demand"
 SPOT = "spot"
@@ -68,6 +71,8 @@ def needed(groups: Iterable[CloudGroup], market: str) -> tuple[int, int]:
 
 def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
     """The vCPUs that count against a market's quota now."""
+    from primetime.drivers.aws.ec2 import ec2_filters  # imported late: a budget needs no driver
+
     answer = ec2.connection.invoke(
         "DescribeInstances", Filter=ec2_filters({"instance-state-name": ["pending", "running"]})
     )
@@ -85,6 +90,8 @@ def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
 
 
 def _cores(ec2: Ec2Driver, sizes: list[str]) -> dict[str, int]:
+    from primetime.drivers.aws.ec2 import ec2_filters
+
     cores_by_size = {}
     for first in range(0, len(sizes), _FILTER_VALUES):
         filters = ec2_filters({"instance-type": sizes[first : first + _FILTER_VALUES]})
