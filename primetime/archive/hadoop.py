@@ -14,6 +14,13 @@ WITHIN_S = 600.0  # Hadoop's shell starts within two seconds; the rest is for th
 Shell = Callable[[Sequence[str], bytes], "subprocess.CompletedProcess[bytes]"]
 
 NOT_FOUND = "No such file or directory"
+# The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
+# because that configuration sends warnings to standard output, between the bytes of a file.
+FS_SHELL = (
+    "JAVA_TOOL_OPTIONS=-Dlog4j.configuration=file:/dev/null "
+    "/opt/primetime/bin/java-tool hdfs-namenode org.apache.hadoop.fs.FsShell -fs "
+    r"$(sed -n 's|.*<name>fs.defaultFS</name><value>\([^<]*\)<.*|\1|p' /etc/primetime/hdfs/namenode/hdfs-site.xml)"
+)
 
 
 def local(file_system: str) -> Shell:

@@ -11,7 +11,6 @@ from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.jobs.connection import code_version
 from primetime.providers.base import provider_for
 from primetime.shows.polls.doubts import faulty_warning, unverified_warning
 from primetime.shows.polls.lifecycle import describe
@@ -21,6 +20,7 @@ from primetime.shows.polls.times import format_shift, format_time, occasion, zon
 from primetime.shows.vote_results import spec_of
 from primetime.storage.polls.records import Poll
 from primetime.topology import Topology
+from primetime.topology.secrets import topology as secrets
 from primetime.topology.shows import series
 from primetime.workflows import poll_list, poll_tokens, polls
 
@@ -51,7 +51,10 @@ def run_action(topology: Topology, arguments: argparse.Namespace, console: Conso
 def _prepare(topology: Topology, action: str) -> None:
     """Import and cache what the action needs later, while the hosts are still being asked."""
     provider_for(topology)
+    secrets.store(topology)
     if action == "result":
+        from primetime.jobs.connection import code_version  # imported late: only a result runs jobs
+
         code_version()
 
 

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any
 
 from primetime.archive import shows
-from primetime.archive.hadoop import Shell, through
+from primetime.archive.hadoop import FS_SHELL, Shell, through
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Destination
 from primetime.core.errors import NotAsDeclared, UsageError
@@ -35,13 +35,6 @@ from primetime.topology import Topology, unshipped
 from primetime.workflows.changing import changing
 
 BATCH = 10_000
-# The file system's name comes from the NameNode's configuration, since two NameNodes share one name. Logging is off,
-# because that configuration sends warnings to standard output, between the bytes of a file.
-FS_SHELL = (
-    "JAVA_TOOL_OPTIONS=-Dlog4j.configuration=file:/dev/null "
-    "/opt/primetime/bin/java-tool hdfs-namenode org.apache.hadoop.fs.FsShell -fs "
-    r"$(sed -n 's|.*<name>fs.defaultFS</name><value>\([^<]*\)<.*|\1|p' /etc/primetime/hdfs/namenode/hdfs-site.xml)"
-)
 
 
 def archive_show(

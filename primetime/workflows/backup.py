@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from uuid import uuid4
 
+from primetime.archive.hadoop import FS_SHELL
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import Bucket
 from primetime.backup import drills, earlier_places, key_chain, known_places, left_out, locations, manifest, snapshot
@@ -40,7 +41,6 @@ from primetime.storage.tables import erasures
 from primetime.topology import Topology, job_hosts, unshipped
 from primetime.topology.secrets import earlier, outside
 from primetime.topology.secrets.keys import new as new_key
-from primetime.workflows.archive import FS_SHELL
 from primetime.workflows.changing import changing
 
 METRIC_FILE = "/etc/primetime/base/exporter/backup.prom"  # read by the monitoring host's exporter

@@ -22,11 +22,10 @@ from primetime.inventory.only_copies import OnlyCopy
 from primetime.machines.maintenance import last_lines
 from primetime.machines.maintenance.lost_data import LostData, unknown_data
 from primetime.providers.base import DownOptions, Provider
-from primetime.providers.ec2.parking_record import ClusterParked
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import role
 from primetime.topology import NodeSpec, Topology, advice
-from primetime.workflows import backup, unsaved_events
+from primetime.workflows import unsaved_events
 
 AT_ONCE = 32
 OPEN_REQUESTS_S = 3.0  # longer than the collector's own deadline
@@ -242,6 +241,8 @@ class _Cluster:
         lacking = unsaved_events.find_stored(self.inventory)
         topology = self.provider.topology
         for address, region in _outside_backups(topology).items() if lacking and saves else ():
+            from primetime.workflows import backup  # imported late: slow
+
             try:
                 backup.back_up(topology, address, region, reporter=self.reporter)
             except PrimetimeError as error:
@@ -295,7 +296,7 @@ def _locate_existing(declared: Topology) -> Inventory:
     try:
         if nodes or declared.scaling_groups:
             return locator_of(existing).inventory(here=False)
-    except (NoHostUp, ClusterParked):
+    except NoHostUp:  # also a parked cluster
         pass
     except PrimetimeError as error:  # as after an interrupted deletion
         notices.send(f"warning: the hosts cannot be asked: {error.message}")

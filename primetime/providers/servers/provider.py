@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from primetime.core import deletion, notices
 from primetime.core.architectures import MACHINES
@@ -14,14 +14,12 @@ from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.on_server import Release
-from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, ReachedServer, recorded_servers
+from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, ReachedServer, Site, recorded_servers
 from primetime.inventory import backup_keys, only_copies, protection
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.inventory.only_copies import OnlyCopy
-from primetime.machines.maintenance.lost_data import ACTION
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.base import (
     Created,
     Deleted,
@@ -33,21 +31,33 @@ from primetime.providers.base import (
     Status,
     UpOptions,
 )
-from primetime.providers.doctor.checks import WARNING, Finding
 from primetime.providers.driver_provider import DriverProvider
-from primetime.providers.local import changes
-from primetime.providers.servers import checks, claims, effects, shared_state
 from primetime.topology import advice
 from primetime.topology.abilities import Ability
 
+if TYPE_CHECKING:
+    from primetime.providers.doctor.checks import Finding
+    from primetime.providers.servers.claims import Plan as PlannedClaims
+
 
 class ServersProvider(DriverProvider):
+    """The code that checks, claims and releases servers is imported late, because each poll loads this class."""
+
+    @property
+    def _site(self) -> Site:
+        assert self.topology.servers
+        return self.topology.servers.site
+
     def status(self, on_located: Callable[[Inventory], None]) -> Status:
         with suppress(NotAsDeclared):  # the driver's nodes tell why
             on_located(locator_of(self.topology).inventory(here=False))  # libcloud is imported during the probes
         return super().status(lambda _: None)
 
     def plan(self, options: PlanOptions) -> Plan:
+        from primetime.machines.plan_warnings import plan_warnings
+        from primetime.providers.local import changes
+        from primetime.providers.servers import claims, effects
+
         topology = self.topology
         planned = claims.plan(topology)
         running = {host.server.name: "running" for host in planned.found if host.state == OURS}
@@ -93,6 +103,9 @@ class ServersProvider(DriverProvider):
             return Created(lines=downloads.fetch_all(topology, needed, reporter.progress))
 
     def up(self, options: UpOptions, change: GuardedChange, reporter: Reporter) -> Created:
+        from primetime.providers.local import changes
+        from primetime.providers.servers import claims
+
         topology = self.topology
         with reporter.stage("machines"):
             planned = claims.plan(topology)
@@ -107,6 +120,8 @@ class ServersProvider(DriverProvider):
         return Created(changed=len(planned.new), lines=[summary], details={"warnings": warnings})
 
     def plan_down(self, nodes: Sequence[str] | None, options: DownOptions) -> DeletionPlan:
+        from primetime.providers.servers import claims
+
         servers = self._survey(nodes)
         parts = {RELEASED: "the data", OURS: "the roles and their data" if options.purge else "the roles"}
         removals = [f"{parts[host.state]} of {host.server}" for host in claims.to_release(servers, options.purge)]
@@ -140,6 +155,7 @@ class ServersProvider(DriverProvider):
         return self._release(servers, None, options.purge, reporter)
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
+        from primetime.machines.maintenance.lost_data import ACTION
         from primetime.providers.decommission import leave  # imported late: it loads HBase's clients
 
         topology = self.topology
@@ -167,12 +183,16 @@ class ServersProvider(DriverProvider):
         return Deleted(lines=[self._abandon(lost), next_step], details={"data": {}})
 
     def releases(self) -> dict[str, str]:
-        return {host.server.name: host.release for host in claims.site_of(self.topology).survey() if host.release}
+        return {host.server.name: host.release for host in self._site.survey() if host.release}
 
     def doctor(self) -> list[Finding]:
+        from primetime.providers.servers import checks
+
         return checks.of_servers(self.topology)
 
     def after_converge(self, progress: Progress, *, has_failed: bool) -> None:
+        from primetime.providers.servers import shared_state
+
         try:
             shared_state.share(self.topology)
         except PrimetimeError as error:  # the report of the converge matters more
@@ -190,7 +210,7 @@ class ServersProvider(DriverProvider):
         return f"remove {', '.join(declared)} from {self.topology.given}, and " if declared else ""
 
     def _survey(self, nodes: Sequence[str] | None) -> list[ReachedServer]:
-        servers = claims.site_of(self.topology).survey_all()
+        servers = self._site.survey_all()
         known = {host.server.name for host in servers}
         self.topology.require_nodes(name for name in nodes or () if name not in known)
         return [host for host in servers if nodes is None or host.server.name in nodes]
@@ -198,6 +218,8 @@ class ServersProvider(DriverProvider):
     def _release(
         self, servers: list[ReachedServer], nodes: Sequence[str] | None, purge: bool, reporter: Reporter
     ) -> Deleted:
+        from primetime.providers.servers import claims
+
         releases, problems = claims.release(self.topology, servers, purge, reporter.progress)
         lines, details = _staying(releases, purge)
         lines += [f"not released: {problem}" for problem in problems]
@@ -225,13 +247,15 @@ class ServersProvider(DriverProvider):
 
     def _list_unknown_data(self, servers: Sequence[ReachedServer]) -> list[OnlyCopy]:
         """For the servers that may have data of this cluster, but do not tell which, as a released one."""
+        from primetime.providers.local import changes
+
         names = [host.server.name for host in servers if host.state in (OURS, RELEASED, UNREACHABLE)]
         records = changes.read_records(self.topology, names)
         return [OnlyCopy(f"whatever data is on {name}") for name in names if name not in records]
 
     def _lost_servers(self, servers: Sequence[ReachedServer]) -> list[Server]:
         """The servers that are neither declared nor reachable."""
-        declared = claims.site_of(self.topology).servers
+        declared = self._site.servers
         return [host.server for host in servers if host.state == UNREACHABLE and host.server not in declared]
 
     def _all_lost(self, nodes: Sequence[str]) -> list[Server]:
@@ -243,7 +267,7 @@ class ServersProvider(DriverProvider):
 
     def _abandon(self, lost: Sequence[Server]) -> str:
         """Take servers off the list of claimed ones. Returns a line for the operator."""
-        site = claims.site_of(self.topology)
+        site = self._site
         site.record_servers(server for server in recorded_servers(site.survey()) if server not in lost)
         return (
             f"abandoned {', '.join(map(str, lost))}: roles, data and secrets stay there, so erase such a server before "
@@ -265,5 +289,7 @@ def _staying(releases: Mapping[str, Release], purge: bool) -> tuple[list[str], d
     return lines, {"data": data, "kept": kept, "deleted": deleted}
 
 
-def _warnings(planned: claims.Plan) -> list[str]:
+def _warnings(planned: PlannedClaims) -> list[str]:
+    from primetime.providers.doctor.checks import WARNING
+
     return [str(finding) for finding in planned.findings if finding.verdict == WARNING]

@@ -44,6 +44,16 @@ def test_a_poll_begins_its_logins_without_the_clients_of_the_stores() -> None:
     assert not {"redis", "thriftpy2"} & loaded_by("primetime.cli.poll, primetime.providers.servers.locator")
 
 
+def test_a_poll_on_servers_loads_no_code_that_checks_or_claims_them() -> None:
+    loaded = loaded_by("primetime.cli.poll_actions, primetime.providers.servers.provider")
+    assert not {"primetime.providers.doctor", "primetime.providers.servers.claims"} & loaded
+
+
+@pytest.mark.parametrize("module", ["cli.show, primetime.cli.show_capacity", "workflows.cluster_data"])
+def test_a_budget_and_the_guard_of_down_load_no_client_of_aws_or_redis(module: str) -> None:
+    assert not {"libcloud", "redis"} & loaded_by(f"primetime.{module}")
+
+
 def test_the_roles_load_no_checks_and_no_http_library() -> None:
     roles = "roles.hdfs.deploy, roles.hdfs.exchange, roles.jenkins.deploy, roles.monitoring.ready"
     assert not {"primetime.verify", "primetime.shows.ready.declared", "requests"} & loaded_by(roles)

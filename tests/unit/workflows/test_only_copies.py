@@ -166,7 +166,7 @@ def test_a_demo_goes_with_whatever_it_has(cluster):
 def test_down_takes_the_scheduled_backup_and_archives_the_logs_first(cluster, monkeypatch, purge):
     steps = []
     monkeypatch.setattr(cluster_data, "_outside_backups", lambda _: {"s3://kept": ""})
-    monkeypatch.setattr(cluster_data.backup, "back_up", lambda *_, **__: cluster.back_up())
+    monkeypatch.setattr("primetime.workflows.backup.back_up", lambda *_, **__: cluster.back_up())
     monkeypatch.setattr(cluster_data.last_lines, "has_outside_archive", lambda _: True)
     for step in ("send", "archive"):
         monkeypatch.setattr(cluster_data.last_lines, step, lambda *_, step=step: steps.append(step) or [])
