@@ -26,8 +26,13 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     topology.require(Ability.SCALE, "scale", hint=f"change the group's hosts, and run {topology.command('up')}")
     overrides, wait = overrides_of(arguments), not arguments.no_wait
-    scale(Ec2Provider(topology), arguments.group, arguments.members, wait=wait, overrides=overrides, reporter=console)
-    group = f"group {arguments.group} {'now has' if wait else 'is set to'} {plural(arguments.members, 'host')}"
+    provider = Ec2Provider(topology)
+    staying = scale(provider, arguments.group, arguments.members, wait=wait, overrides=overrides, reporter=console)
+    is_reached = wait and not staying
+    group = f"group {arguments.group} {'now has' if is_reached else 'is set to'} {plural(arguments.members, 'host')}"
     console.print(f"{topology.name}: {group}, until a show needs more or ends")
+    if staying:
+        reason = "while an open poll gains votes, events are late, or a job runs"
+        console.print(f"{plural(staying, 'further host stays', 'further hosts stay')} {reason}")
     console.result({"topology": topology.name, "group": arguments.group, "members": arguments.members})
     return 0

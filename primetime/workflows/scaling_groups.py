@@ -19,15 +19,19 @@ def scale(
     wait: bool = True,
     overrides: Overrides = NO_OVERRIDES,
     reporter: Reporter = SILENT,
-) -> None:
-    """Set a group's size. Members can be added during a show and under a freeze, too."""
-    up_down.require_scalable(provider.topology, group, members)
+) -> int:
+    """Set a group's size. Members can be added during a show and under a freeze, too.
+
+    Returns the number of members beyond that size that stay for now.
+    """
+    topology = provider.topology
+    up_down.require_scalable(topology, group, members)
     with (
         changing(provider, "scale", overrides, Terms(groups=[group])) as change,
         reporter.stage("scale"),
     ):
         provider.require_awake()
-        up_down.scale(provider.services, provider.topology, group, members, reporter.progress, wait, change.recheck)
+        return up_down.scale(provider.services, topology, group, members, reporter.progress, wait, change.recheck)
 
 
 def replace_members(

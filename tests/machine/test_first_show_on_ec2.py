@@ -169,14 +169,19 @@ def test_the_new_member_equals_the_changed_one(team: Team) -> None:
 
 @pytest.mark.gate
 def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
+    """The guards keep both collectors for the poll, so the account's administrator lets one of them go."""
     team.first.run(OPEN)
     team.vote(100)
     for member in team.aws.members():
         team.aws.shell(member, """grep -rqa '"poll":"final"' /var/spool/primetime""")
+    wait_for(lambda: team.vote(10) or all(team.aws.members().values()), "both collectors are protected", CLUSTER_S)
     with ThreadPoolExecutor(1) as pool:
-        scaling = pool.submit(team.first.run, team.line("scale collector 2").replace("2", "1"))
-        wait_for(lambda: team.vote(50) or len(team.aws.members()) == 1, "a collector has left", 2 * CLUSTER_S)
-        scaling.result()
+        scaling = pool.submit(team.first.run, team.line("scale collector 2").replace("2", "1 --during-show"))
+        wait_for(lambda: team.vote(10) or scaling.done(), "scale has ended", CLUSTER_S)
+    assert "1 further host stays" in scaling.result()
+    leaving, _ = team.aws.members()
+    team.lift_protection(leaving)
+    wait_for(lambda: team.vote(50) or len(team.aws.members()) == 1, "a collector has left", 2 * CLUSTER_S)
     team.vote(50)
     team.first.run(CLOSE)
     result = team.first.json(RESULT)

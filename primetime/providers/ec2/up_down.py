@@ -231,8 +231,8 @@ def _require_shipped(
     if names:
         raise PrimetimeError(
             f"{topology} has spools with events that are not stored yet ({', '.join(names)})",
-            hint="check that the store runs and run the command again in a minute, or add --leave-spools to keep "
-            "their volumes",
+            hint="close any open poll, check that the store runs, and run the command again in a minute, or add "
+            "--leave-spools to keep their volumes",
         )
 
 
@@ -293,9 +293,10 @@ def scale(
     progress: Progress,
     wait: bool = True,
     before_shrinking: Callable[[], None] = lambda: None,
-) -> None:
+) -> int:
     """Set the size of a group immediately. It lasts until the next show ends.
 
+    Returns the number of members beyond that size that stay for now, because they are protected from scaling in.
     `before_shrinking` may raise to keep the members.
     """
     require_scalable(topology, group, members)
@@ -308,6 +309,8 @@ def scale(
     progress(f"group {group}: {existing.extra.desired} → {members}")
     if wait:
         wait_until_healthy(services, topology, progress, groups_only=True)
+    protected = [member for member in existing.extra.members if member.protected and member.state == "InService"]
+    return max(0, len(protected) - members)
 
 
 def require_scalable(topology: Topology, group: str, members: int) -> None:

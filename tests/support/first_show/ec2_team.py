@@ -160,6 +160,14 @@ class Team:
         [group] = self.aws.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
         return group["DesiredCapacity"]
 
+    def lift_protection(self, member: str) -> None:
+        """Let the group scale in by this member, as the account's administrator."""
+        scaling = self.aws.client("autoscaling")
+        [group] = scaling.describe_auto_scaling_groups()["AutoScalingGroups"]
+        scaling.set_instance_protection(
+            AutoScalingGroupName=group["AutoScalingGroupName"], InstanceIds=[member], ProtectedFromScaleIn=False
+        )
+
 
 def shrink(topology: dict[str, Any]) -> None:
     """One collector, one host for the store and Redis, and the monitoring host, for a small show in three days."""

@@ -124,12 +124,17 @@ def test_a_drill_speaks_only_of_the_backup_that_it_has_restored(capsys):
     assert capsys.readouterr().out.endswith("this backup would lack what was stored in the last 86400 s\n")
 
 
-@pytest.mark.parametrize(("options", "words"), [([], "now has 5 hosts"), (["--no-wait"], "is set to 5 hosts")])
-def test_a_group_has_its_hosts_only_if_scale_has_waited(monkeypatch, capsys, options, words):
-    monkeypatch.setattr(scale, "scale", Mock())
+@pytest.mark.parametrize(
+    ("options", "staying", "words"),
+    [([], 0, "now has 5 hosts"), (["--no-wait"], 0, "is set to 5 hosts"), ([], 2, "is set to 5 hosts")],
+)
+def test_a_group_has_its_hosts_only_if_scale_has_waited(monkeypatch, capsys, options, staying, words):
+    monkeypatch.setattr(scale, "scale", Mock(return_value=staying))
     monkeypatch.setattr(scale, "Ec2Provider", Mock())
     scale.run(parsed(scale, "collector", "5", "-t", "production", *options), Console(False))
-    assert f"group collector {words}," in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert f"group collector {words}," in output
+    assert ("2 further hosts stay while an open poll gains votes" in output) == bool(staying)
 
 
 @pytest.mark.parametrize(("wait", "words"), [(True, "1 host up, "), (False, "1 host up or booting, ")])

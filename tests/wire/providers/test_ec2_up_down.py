@@ -277,6 +277,16 @@ def test_scale_sets_a_size_within_the_group_s_limits(services: Aws) -> None:
         up_down.scale(services, EVENING, "cache", 3, quiet)
 
 
+def test_scale_counts_the_protected_members_that_stay_beyond_the_size(services: Aws) -> None:
+    up(services)
+    assert up_down.scale(services, EVENING, "collector", 5, quiet) == 0
+    members = [member.id for member in find(services, EVENING.name)["group", "collector"].extra.members]
+    with acting():
+        services.scaling.ex_protect_members("evening-collector", members[:3], True)
+        staying = [up_down.scale(services, EVENING, "collector", size, quiet, wait=False) for size in (4, 3, 2)]
+    assert staying == [0, 0, 1]
+
+
 def test_up_stops_at_a_deadline_if_members_do_not_become_healthy(services: Aws) -> None:
     up(services)
     targets = find(services, EVENING.name)["target-group", "collector"].id
