@@ -34,7 +34,7 @@ class Service:
         answer_with(monkeypatch, self._show)
         monkeypatch.setattr(outcome, "run", lambda words: self.calls.append(" ".join(words)))
         monkeypatch.setattr(outcome, "start", lambda _, command: self._load(command))
-        monkeypatch.setattr(outcome.Reload, "attempt", lambda _: self._load("reload"))
+        monkeypatch.setattr(outcome, "Reload", lambda *_: SimpleNamespace(attempt=lambda: self._load("reload")))
 
     def _show(self, name):
         assert name == "shop.service"

@@ -34,10 +34,12 @@ class Hosts:
         self.answers = {}
         self.calls = []
         self.arguments = {}
+        self.options = {}  # pyinfra's, of each host's last command
         hosts = self
 
         class Connector(NamedLocalConnector):
             def run_shell_command(self, command, *_, **arguments):
+                hosts.options[self.host.name] = arguments
                 is_done, line = hosts.answer(
                     self.host.name, StringCommand(command).get_raw_value(), arguments.get("_stdin")
                 )
@@ -113,7 +115,10 @@ def test_of_a_folder_all_copied_files_are_kept(hosts):
 @pytest.mark.parametrize("needs_login", [False, True])
 def test_a_change_that_can_prevent_logins_is_confirmed_by_one_and_put_back_at_any_risk(hosts, monkeypatch, needs_login):
     monkeypatch.setattr(watch, "_confirm_by_login", lambda _: None)
-    hosts.converge(f"shop.needs_login = {needs_login}", "shop.keep_before(server.shell('upgrade'))", "restart()")
+    hosts.converge(
+        f"shop.needs_login = {needs_login}", "shop.keep_before(server.shell('up', name='Upgrade'))", "restart()"
+    )
+    assert hosts.arguments["save"]["keys"] == ['"Trial | Upgrade"']
     assert bool(hosts.arguments["save"]["risk"]) is not needs_login
     assert ("login_within_s" in hosts.arguments["start"]) is needs_login
 
@@ -193,3 +198,37 @@ def test_only_a_host_that_waits_for_its_turn_gets_its_files_back(hosts, failing,
     assert later[:1] == calls[:1] and set(later) <= set(calls) and f"{failing} withdraw" not in hosts.calls
     assert (f"with the earlier files again: {other}." in failure) is is_withdrawn
     assert hosts.undone(getattr(hosts, other)) == ["/conf"] * is_withdrawn
+
+
+def test_a_waiting_host_is_reached_with_the_options_of_its_operation(hosts):
+    hosts.answers = {"a start": PUT_BACK, "b withdraw": (True, "true")}
+    hosts.converge(CHANGE, "restart(_serial=True, _timeout=7)", only="ab")
+    assert (hosts.calls[-1], hosts.options["b"]["_timeout"]) == ("b withdraw", 7)
+
+
+def test_a_host_on_which_the_service_is_not_watched_has_nothing_to_withdraw(hosts):
+    hosts.answers["a start"] = PUT_BACK
+    restart = "restarted = server.shell('systemctl restart mail', _serial=True)"
+    assert hosts.converge(restart, "host.name == 'a' and watch('mail').try_starts(restarted)", only="ab")
+    assert "b withdraw" not in hosts.calls
+
+
+def test_an_operation_still_reads_its_later_facts_after_its_first_command(hosts):
+    hosts.prepare(
+        "from pyinfra.api import operation; from pyinfra.facts.server import Command",
+        "def steps(): yield 'write'; host.get_fact(Command, 'prepare'); yield 'reload'",
+        "shop.keep_before(operation()(steps)())",
+    )
+    hosts.calls.clear()
+    run(hosts.converging)
+    assert hosts.calls == ["a save", "a write", "a prepare", "a reload"]
+
+
+def test_a_host_without_the_failed_operation_keeps_its_files(hosts):
+    hosts.answers["a start"] = PUT_BACK
+    assert hosts.converge(CHANGE, "host.name == 'a' and restart(_serial=True)", only="ab").endswith(PUT_BACK[1])
+    assert "b withdraw" not in hosts.calls
+
+
+def test_an_upload_is_no_trial(hosts):
+    assert (hosts.converge("shop.try_starts(put('/conf'))"), hosts.calls) == ("", ["a write /conf"])

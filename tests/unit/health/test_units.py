@@ -172,3 +172,8 @@ def test_systemd_is_not_asked_about_no_unit_since_it_would_describe_itself(monke
 
 def test_the_output_of_a_program_is_text_whatever_its_bytes_are():
     assert units.run("printf", r"a\377") == "a\N{REPLACEMENT CHARACTER}"
+
+
+def test_only_a_service_that_ran_before_is_due_without_being_enabled(monkeypatch):
+    answer_with(monkeypatch, lambda _: "ActiveState=inactive")
+    assert [unit.is_due for unit in units.read(["ran", "other"], ran_before=["ran"])] == [True, False]

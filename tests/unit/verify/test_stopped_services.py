@@ -67,6 +67,15 @@ def test_a_unit_that_is_still_starting_is_not_down_although_it_is_due(monkeypatc
     assert stopped_services.watch(None, ["a"]) == {}
 
 
+@pytest.mark.parametrize(("load_factor", "timeout_s"), [(2, 60), (9, 120)])
+def test_a_busy_machine_gives_services_more_time_up_to_a_limit(monkeypatch, load_factor, timeout_s):
+    timeouts = []
+    monkeypatch.setattr(stopped_services, "load_factor", lambda: load_factor)
+    monkeypatch.setattr(stopped_services, "attempts", lambda seconds, _: timeouts.append(seconds) or ())
+    stopped_services.watch(None, ["a"])
+    assert timeouts == [timeout_s]
+
+
 @pytest.fixture
 def examine(monkeypatch):
     """Returns the failures of a report, on hosts whose services have all ended. `away` is under maintenance."""
@@ -124,3 +133,8 @@ def test_a_host_that_a_role_has_rebooted_is_only_a_warning(examine, monkeypatch)
     monkeypatch.setattr(notices, "send", (warnings := []).append)
     assert examine(report(["rebooted"])) == []
     assert warnings == ["warning: the services of rebooted were not examined: it does not answer"]
+
+
+def test_a_converge_without_changes_looks_for_no_host(monkeypatch):
+    monkeypatch.setattr(stopped_services, "live", lambda *_: pytest.fail("the hosts were searched"))
+    assert stopped_services.add_failures(report(), None) == report()

@@ -5,10 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.core import first_change, interruptions, notices
+from primetime.core import first_change, git_checkout, interruptions, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.interruptions import Interruption
-from primetime.core.refusals import CheckoutBehind, DataProtected, Frozen, Locked, ShowOnAir
+from primetime.core.refusals import CheckoutBehind, DataProtected, Frozen, Locked, OtherCluster, ShowOnAir, Unanswered
+from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records import applied_origins, cluster_record, guard_record, history, origin_recording
 from primetime.providers.base import provider_for
 from primetime.providers.local import ownership
@@ -142,6 +143,54 @@ def test_only_an_action_that_checks_the_checkout_names_the_commit_that_it_lacks(
         assert change.seen.lag.is_behind and change.lacks_commit == ""
 
 
+def test_a_checkout_with_the_applied_commit_lacks_none(cluster, monkeypatch):
+    cluster.apply_another_commit()
+    monkeypatch.setattr(git_checkout, "contains", lambda *_: True)
+    assert surveyed(cluster, "converge").lacks_commit == ""
+
+
+def test_a_revoked_key_and_a_lacking_commit_are_told_apart(cluster):
+    cluster.apply_another_commit()
+    lag = surveyed(cluster, "converge").seen.lag
+    assert lag.lacking and not lag.readmission
+    cluster_record.write(cluster.topology, "guards", "")
+    store(cluster, operators={}, revoked=fingerprints(cluster.topology.operators))
+    lag = surveyed(cluster, "converge").seen.lag
+    assert "revoked key of first" in lag.readmission and not lag.lacking
+
+
+@pytest.mark.parametrize(("hotfix", "is_outdated"), [(True, True), (True, False), (False, True)])
+def test_only_a_hotfix_takes_applied_values_and_then_says_so(cluster, monkeypatch, hotfix, is_outdated):
+    applied = replace(cluster.topology, keep_shows=20) if is_outdated else cluster.topology
+    monkeypatch.setattr(guard.Review, "as_hotfix", lambda _: applied)
+    with notices.diverted_to((printed := []).append):
+        topology = guard.to_apply(cluster.topology, Overrides(hotfix=hotfix))
+    assert (topology.keep_shows == 20) == bool(printed) == (hotfix and is_outdated)
+
+
+@pytest.mark.parametrize("yes", [True, False])
+def test_only_yes_answers_a_question_without_a_terminal(cluster, monkeypatch, yes):
+    monkeypatch.setenv("PRIMETIME_PROJECT", "")
+    with nullcontext() if yes else pytest.raises(Unanswered), changing(cluster.topology, "scale", Overrides(yes=yes)):
+        pass
+
+
+@pytest.mark.parametrize(("text", "is_replaced"), [("{", True), ('{"format": 2}', False)])
+def test_applying_replaces_a_damaged_record_but_no_unreadable_one(cluster, text, is_replaced):
+    cluster_record.write(cluster.topology, "guards", text)
+    change = surveyed(cluster, "converge")
+    with nullcontext() if is_replaced else pytest.raises(PrimetimeError, match="a newer primetime"), change.applying():
+        pass
+
+
+def test_a_checkout_that_is_behind_takes_nothing_back_from_the_record(cluster):
+    store(cluster, keep_shows=20)
+    cluster.apply_another_commit()
+    with surveyed(cluster, "converge").applying():
+        pass
+    assert guard_record.read(cluster.topology).keep_shows == 20
+
+
 def test_an_action_can_have_its_checkout_checked_later(cluster):
     cluster.apply_another_commit()
     change = surveyed(cluster, "certificate renew", checks_commit=False)
@@ -236,10 +285,14 @@ def test_a_preview_prints_the_refusal_and_raises_none(cluster):
     assert ["this is refused" in text for text in printed] == [True]
 
 
-@pytest.mark.parametrize(("is_generated", "dropped", "may_loosen"), [(0, 1, True), (1, 0, True), (1, 1, False)])
-def test_a_generated_file_takes_nothing_back(cluster, monkeypatch, is_generated, dropped, may_loosen):
-    store(cluster, protect_data=bool(dropped))
-    monkeypatch.setattr(ownership, "is_generated", lambda _: bool(is_generated))
+@pytest.mark.parametrize(
+    ("file", "dropped", "may_loosen"),
+    [("own", True, True), ("generated", False, True), ("generated", True, False), ("second", True, False)],
+)
+def test_only_the_clusters_own_file_takes_something_back(cluster, monkeypatch, file, dropped, may_loosen):
+    store(cluster, protect_data=dropped)
+    monkeypatch.setattr(ownership, "is_generated", lambda _: file == "generated")
+    monkeypatch.setattr(ownership, "conflict", lambda _: OtherCluster() if file == "second" else None)
     monkeypatch.setattr("primetime.workflows.record_update.updating", updating := Answers(None))
     surveyed(cluster, "converge").applying()
     assert updating.calls[0][-1]["may_loosen"] is may_loosen
@@ -297,9 +350,10 @@ def test_only_an_action_that_applies_the_checkout_is_judged_by_its_plan(cluster)
         interruptions.announce(NAME, [RESTART])
 
 
-def test_a_demo_is_reset_although_its_file_has_conflicts(cluster):
+@pytest.mark.parametrize("action", ["demo reset", "down"])
+def test_a_cluster_is_reset_or_deleted_although_its_file_has_conflicts(cluster, action):
     conflicting = replace(cluster.topology, conflicts=(PrimetimeError("the same bucket"),))
-    with changing(conflicting, "demo reset") as change:
+    with changing(conflicting, action) as change:
         assert change.topology is conflicting
 
 

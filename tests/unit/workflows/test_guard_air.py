@@ -130,6 +130,13 @@ def test_the_restart_of_a_service_that_has_stopped_is_no_interruption(monkeypatc
     assert asked == ["cache-1"]
 
 
+def test_a_repair_on_each_of_several_hosts_is_no_interruption(monkeypatch):
+    locate(monkeypatch, FIXED)
+    fault = Fault("redis", "is stopped", unit="primetime-redis")
+    monkeypatch.setattr(service_health, "examine", lambda _, node: Health(node, faults=(fault,)))
+    assert air.without_repairs(FIXED, [Interruption("restart", f"cache-{n}", fault.unit) for n in (1, 2)]) == []
+
+
 @pytest.mark.parametrize("unit", ["primetime-redis", ""])
 def test_without_hosts_no_step_is_a_repair_and_only_a_service_needs_a_search(monkeypatch, unit):
     monkeypatch.setattr(air, "locator_of", locator := Answers(PrimetimeError("no host runs")))

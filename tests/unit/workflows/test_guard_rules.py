@@ -184,7 +184,7 @@ def test_a_question_about_a_colleagues_edit_names_an_option_that_the_command_has
         ),
         ("certificate renew", BEHIND, "pull, or use converge --hotfix, which"),
         ("up", replace(OUTDATED, keys_to_copy=("shows",)), "pull, or copy the applied shows into"),
-        ("up", replace(BEHIND, outdated_keys=("parked",)), "neither parks nor wakes"),
+        ("up", replace(BEHIND, outdated_keys=("parked",)), "retention, neither parks nor wakes"),
         ("up", replace(READMITS, keys_to_copy=("operators",)), "a hotfix cannot admit the revoked key of second: copy"),
     ],
 )
