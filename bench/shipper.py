@@ -137,6 +137,13 @@ def _lines(burst: Burst, numbers: range) -> list[bytes]:
     return [event.replace(VIEWER % number, uuid_of(number).encode()) + b"\n" for number, event in events]
 
 
+def _stored(action: bytes) -> bytes:
+    """HBase's RegionActionResult for a RegionAction that has succeeded."""
+    puts = b"".join(field(1, field(1, index) + field(2, b"")) for index, _ in enumerate(messages(action, 3)))
+    has_condition = any(messages(action, 4))
+    return puts + field(3, 1) if has_condition else puts
+
+
 @contextmanager
 def region_server() -> Iterator[str]:
     """Run a RegionServer that stores nothing; yields its port."""
@@ -150,8 +157,7 @@ def region_server() -> Iterator[str]:
                 call = stream.read(int.from_bytes(length))
                 header, at = read_delimited(call, 0)
                 actions = messages(read_delimited(call, at)[0], 1)
-                results = (field(1, b"") * len(list(messages(action, 3))) + field(3, 1) for action in actions)
-                response = b"".join(field(1, result) for result in results)
+                response = b"".join(field(1, _stored(action)) for action in actions)
                 answer = delimited(field(1, dict(fields(header))[1])) + delimited(response)
                 client.sendall(len(answer).to_bytes(4) + answer)
 

@@ -7,8 +7,10 @@ Client.proto, Comparator.proto and HBase.proto.
 
 from __future__ import annotations
 
+import re
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
+from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple
 
@@ -25,6 +27,8 @@ _MUTATE_TYPE_PUT = field(2, 2)  # MutationProto.mutate_type
 _REGION_BY_NAME = field(1, 1)  # RegionSpecifier.type
 _COMPARE_EQUAL = field(4, 2)  # Condition.compare_type
 _BINARY_COMPARATOR = field(1, b"org.apache.hadoop.hbase.filter.BinaryComparator")
+# The ResultOrException of a stored put: an index of one or two bytes, and an empty result.
+_STORED_PUT = re.compile(rb"\x0a(?:\x04\x08|\x05\x08[\x80-\xff])[\x00-\x7f]\x12\x00")
 
 
 class EncodedPut(NamedTuple):
@@ -96,9 +100,9 @@ def request(actions: Sequence[RegionAction]) -> bytes:
     for action in actions:
         region = field(1, _REGION_BY_NAME + field(2, action.region))
         mutations = []
-        for index, put in enumerate(action.puts):
-            mutation = field(1, put.row) + _MUTATE_TYPE_PUT + field(8, put.cells)
-            mutations.append(field(3, field(1, index) + field(2, mutation)))
+        for index, (row, cells, _) in enumerate(action.puts):
+            after_row = _after_row(cells)
+            mutations += _before_row(index, len(row), len(after_row)), row, after_row
         condition = _condition(action.puts[0].row, *action.condition) if action.condition else b""
         parts.append(field(1, region + b"".join(mutations) + condition))
     return b"".join(parts)
@@ -111,6 +115,8 @@ def parse_response(message: bytes, actions: Sequence[RegionAction]) -> Response:
     if len(results) != len(actions):
         return Response(f"confirmed {len(results)} of {len(actions)} regions", unchanged)
     for action, result in zip(actions, results, strict=True):
+        if not action.condition and _STORED_PUT.subn(b"", result) == (b"", len(action.puts)):
+            continue  # the usual response, without parsing each row's result
         for error in messages(result, 2):
             return Response(first_line(error), unchanged)
         rows = list(messages(result, 1))
@@ -128,6 +134,20 @@ def first_line(error: bytes) -> str:
     """Return the first line of the stack trace in a NameBytesPair or an ExceptionResponse, or else its class."""
     trace = next(messages(error, 2), b"") or next(messages(error, 1), b"")
     return trace.decode(errors="replace").strip().partition("\n")[0]
+
+
+@lru_cache(4096)  # a batch of phones' events has over a thousand rows, of few different lengths
+def _before_row(index: int, row_length: int, after_length: int) -> bytes:
+    """Return the start of a put's Action, up to its row key."""
+    mutation = field(1, bytes(row_length)) + bytes(after_length)
+    action = field(3, field(1, index) + field(2, mutation))
+    return action[: -row_length - after_length]
+
+
+@lru_cache(1024)
+def _after_row(cells: int) -> bytes:
+    """Return the end of a put's Action."""
+    return _MUTATE_TYPE_PUT + field(8, cells)
 
 
 def _condition(row: bytes, qualifier: bytes, expected: bytes) -> bytes:

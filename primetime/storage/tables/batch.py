@@ -9,10 +9,9 @@ import builtins
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
-from operator import getitem
 from zlib import crc32
 
-from primetime.core.event import DIGEST_LENGTH, digest, row_prefix, salt, unverified
+from primetime.core.event import DIGEST_LENGTH, SALTS, digest, row_prefix, salt, unverified
 from primetime.core.native.loops import cut, salts
 from primetime.storage.classify import Rejected, RowFields, ValidEvents, decode_row_fields, select
 from primetime.storage.hbase.cell_blocks import CellBlocks
@@ -80,16 +79,16 @@ class Progress:
         )
 
 
-class _SecondRows(dict[int, int]):
-    """Maps a salt to the row number for one second of a show. A row is created with its first event."""
+class _ShowRows(dict[int, int]):
+    """Maps `second * SALTS + salt` to the number of a show's row. A row is created with its first event."""
 
-    def __init__(self, rows: CellBlocks, show: str, second: int) -> None:
+    def __init__(self, rows: CellBlocks, show: str) -> None:
         self._rows = rows
         self._show = show.encode()
-        self._second = second
 
-    def __missing__(self, salt_: int) -> int:
-        row = self[salt_] = self._rows.row(row_prefix(salt_, self._show, self._second))
+    def __missing__(self, second_and_salt: int) -> int:
+        second, salt_ = divmod(second_and_salt, SALTS)
+        row = self[second_and_salt] = self._rows.row(row_prefix(salt_, self._show, second))
         return row
 
 
@@ -104,7 +103,7 @@ class Batch:
     erased: list[ScannedCell] = field(default_factory=list)  # events of forgotten viewers, without row and id
     progress: dict[SegmentId, Progress] = field(default_factory=dict)
     rows: CellBlocks = field(default_factory=CellBlocks)
-    _seconds: dict[tuple[str, int], _SecondRows] = field(default_factory=dict)  # by show and second
+    _shows: dict[str, _ShowRows] = field(default_factory=dict)
 
     def add(
         self, segment: SegmentId, records: Iterable[Record], *, finished: bool = False, fault: Fault | None = None
@@ -153,7 +152,7 @@ class Batch:
             probe_id = probe.id_of(event)
             if probe_id:
                 ids = probe_id.encode()
-                row = self._second(probe.SHOW, 0)[salt(ids)]
+                row = self._rows_of(probe.SHOW)[salt(ids)]
                 self.rows.add([row], ids, [event], record.received_ms, verified)
                 progress.probes += 1
                 continue
@@ -170,31 +169,24 @@ class Batch:
     def _add_valid(
         self, progress: Progress, events: list[bytes], valid: ValidEvents[RowFields], received_ms: int, verified: bool
     ) -> None:
-        """Add valid events. This is the hot path, and the events often share one second of one show."""
-        if valid.second:
-            show, second = valid.second
-            rows_by_salt = self._second(show, second)
-            rows = map(rows_by_salt.__getitem__, salts(valid.ids))
-            progress.stored[show] += len(events)
-            shows = [show]
-        else:
-            shows = [event.show for event in valid.events]
-            seconds = [event.pos_ms // 1000 for event in valid.events]
-            second_rows = map(self._second, shows, seconds)
-            rows = map(getitem, second_rows, salts(valid.ids))
-            progress.stored.update(shows)
+        """Add valid events. This is the hot path: phones' events have one show, but differ in their seconds."""
+        shows = [event.show for event in valid.events]
+        rows_by_show = {show: self._rows_of(show) for show in set(shows)}
+        salted = zip(valid.events, salts(valid.ids), strict=True)
+        rows = [rows_by_show[event.show][event.pos_ms // 1000 * SALTS + salt_] for event, salt_ in salted]
         digests = self.rows.add(rows, valid.ids, events, received_ms, verified)
-        if len(set(shows)) == 1:
+        if len(rows_by_show) == 1:
+            progress.stored[shows[0]] += len(events)
             progress.add_digests(shows[0], digests, received_ms)
         else:
+            progress.stored.update(shows)
             for show, event_digest in zip(shows, cut(digests, DIGEST_LENGTH), strict=True):
                 progress.add_digests(show, event_digest, received_ms)
 
-    def _second(self, show: str, second: int) -> _SecondRows:
-        rows = self._seconds.get((show, second))
-        if rows is None:
-            rows = self._seconds[show, second] = _SecondRows(self.rows, show, second)
-        return rows
+    def _rows_of(self, show: str) -> _ShowRows:
+        if show not in self._shows:
+            self._shows[show] = _ShowRows(self.rows, show)
+        return self._shows[show]
 
 
 def _chunks(record: Record) -> Iterator[tuple[int, int]]:

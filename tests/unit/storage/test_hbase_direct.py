@@ -291,6 +291,21 @@ def test_a_put_without_a_result_is_not_stored(
         hbase.put("events", rows_named(b"a", b"b"))
 
 
+def test_one_failed_row_among_stored_ones_is_an_error(gateway: GatewayServer, hbase: DirectHbase) -> None:
+    stored_row = field(1, field(1, 0) + field(2, b""))
+    failed_row = field(1, field(1, 1) + field(3, exception("java.io.IOException: too busy")))
+    gateway.regionserver.fail_next = [frame_answer(1, field(1, stored_row + failed_row))]
+    with pytest.raises(HbaseUnavailable, match="too busy"):
+        hbase.put("events", rows_named(b"a", b"b"))
+
+
+def test_rows_with_long_numbers_in_their_actions_are_stored(gateway: GatewayServer, hbase: DirectHbase) -> None:
+    """From 128 on, an index, a key's length and a number of cells take a second byte."""
+    rows: Rows = {b"r" * n: [(b"%d" % cell, b"v", 1) for cell in range(n)] for n in range(100, 300)}
+    hbase.put("events", rows)
+    assert {row: len(cells) for row, cells in stored(gateway).items()} == {row: len(row) for row in rows}
+
+
 @pytest.mark.parametrize("client", [Hbase, DirectHbase])
 def test_a_conditional_put_changes_only_rows_with_the_expected_value(
     gateway: GatewayServer, client: type[Hbase]
