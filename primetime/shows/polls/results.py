@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 
 from primetime.core import program
+from primetime.core.event import DIGEST_LENGTH
 from primetime.core.verdict import Verdict
 from primetime.ledger.shipped import ShippingCheck
 from primetime.shows.polls import doubts, live_counts
@@ -19,8 +20,10 @@ from primetime.shows.polls.counting import Count
 from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
 from primetime.shows.polls.times import format_time
 from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import KINDS, RESULT, FaultyVotes, FinalResult, Poll, Tally
+from primetime.storage.polls.records import KINDS, RESULT, FaultyVotes, FinalResult, Poll, Tally, parse_polls
 from primetime.topology.shows.schedule import Broadcast
+
+LARGE_POLL_EVENTS = 250_000  # about 80 MB of a RegionServer's memory; fewer are not worth a file for each region
 
 
 @dataclass(frozen=True)
@@ -150,7 +153,23 @@ def record_result(
         stores.decide(poll, poll.record(RESULT, result))
     except Conflict as conflict:
         return Verdict.not_proved(conflict.message), None
+    _make_room_for_next_poll(stores, poll, count)
     return verdict, None
+
+
+def _make_room_for_next_poll(stores: Stores, poll: Poll, count: Count) -> None:
+    """Have HBase write a large poll's events to files, unless a poll of the same time has yet to count them.
+
+    In memory they would force a flush during the next burst, and its count would pass over each of them.
+    """
+    if len(count.identities) < LARGE_POLL_EVENTS * DIGEST_LENGTH:
+        return
+    window = poll.window
+    for other in parse_polls(stores.records).values():
+        overlaps = other.window.opened_ms < window.closed_ms and window.opened_ms < other.window.closed_ms
+        if overlaps and not other.result:
+            return
+    stores.hbase.suggest_flush("events")
 
 
 def _find_objection(

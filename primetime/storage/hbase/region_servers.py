@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from contextlib import ExitStack, closing
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
 from types import MappingProxyType
 
+from primetime.core.waiting import stretch
 from primetime.storage.hbase.regions import Regions, Server
 from primetime.storage.hbase.rpc import ADMIN, CLIENT, CONNECT_S, Connection
 from primetime.storage.hbase.scan_request import region_field
 from primetime.storage.hbase.thrift_gateway import Gateway
 
 NO_ADDRESSES: Mapping[str, str] = MappingProxyType({})
+FLUSH_START_S = 0.5
 
 
 class RegionServers:
@@ -57,6 +60,25 @@ class RegionServers:
 
     def flush(self, table: str) -> None:
         """Write the cells of a table's open regions to files, all at once. Raises the errors of a Connection."""
+        with self._flushing(table) as connections:
+            for connection in connections:
+                connection.receive()
+
+    def start_flush(self, table: str) -> None:
+        """Like `flush`, but wait only until the calls have started, and at most FLUSH_START_S.
+
+        A server drops a call whose connection closes before that. So a quick call follows each, and gets a response.
+        """
+        until = time.monotonic() + stretch(FLUSH_START_S)
+        with self._flushing(table) as connections:
+            for connection in connections:
+                connection.send("GetServerInfo", b"", [])
+            for connection in connections:
+                connection.has_data(within_s=max(0, until - time.monotonic()))
+
+    @contextmanager
+    def _flushing(self, table: str) -> Iterator[list[Connection]]:
+        """Yield a connection for each open region, on which the call to flush it was sent."""
         with ExitStack() as opened:
             connections = []
             for _, region in self.regions(table).between(b"", b""):
@@ -64,8 +86,7 @@ class RegionServers:
                     connection = opened.enter_context(closing(self._open(region.server, ADMIN)))
                     connection.send("FlushRegion", region_field(region.name), [])
                     connections.append(connection)
-            for connection in connections:
-                connection.receive()
+            yield connections
 
     def _open(self, server: Server, service: bytes) -> Connection:
         host = self._addresses.get(server.host, server.host)

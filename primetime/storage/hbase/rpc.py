@@ -91,9 +91,13 @@ class Connection:
 
     def is_idle(self) -> bool:
         """Return whether no response is pending, and the server has neither closed the connection nor sent data."""
+        return self._received == self._call and not self.has_data(within_s=0)
+
+    def has_data(self, within_s: float) -> bool:
+        """Return whether the server has sent data or closed the connection, or does so within this time."""
         poll = select.poll()
         poll.register(self._sock, select.POLLIN)
-        return self._received == self._call and not poll.poll(0)
+        return bool(poll.poll(within_s * 1000))
 
     def close(self) -> None:
         with suppress(OSError):
