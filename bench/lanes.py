@@ -26,13 +26,14 @@ _HBASE = f"""
 from primetime.storage.hbase.regions import Region, Regions, Server
 from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.agents.shipper.hbase_sink import HbaseSink
+from roles.shipper.settings import Shipper
 
 {HBASE}
 hbase = Hbase("127.0.0.1", 1, user="shipper")
 server = Server("127.0.0.1", int(where))
 for name in ("events", "ledger", "deadletters"):
     hbase._servers._regions[name] = Regions({{b"": Region(name.encode(), server)}})
-sink = HbaseSink(Spool(folder), hbase, batch_events=15_000)
+sink = HbaseSink(Spool(folder), hbase, batch_events=Shipper.hbase_batch_events)
 """
 _WAREHOUSE = """
 import psycopg

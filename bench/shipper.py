@@ -74,6 +74,7 @@ from primetime.storage.hbase.regionserver_client import DirectHbase
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.storage.spool.directory import Spool
+from roles.shipper.settings import Shipper
 import redis
 
 {HBASE}
@@ -86,7 +87,7 @@ if sink == "hbase":
     server = Server("127.0.0.1", int(where))
     for name in ("events", "ledger", "deadletters", "evidence"):
         getattr(hbase, "_servers", hbase)._regions[name] = Regions({{b"": Region(name.encode(), server)}})
-    ships = HbaseSink(spool, hbase, batch_events=15_000)
+    ships = HbaseSink(spool, hbase, batch_events=Shipper.hbase_batch_events)
 else:
     ships = RedisSink(spool, redis.Redis(unix_socket_path=where, decode_responses=True), batch_events=5000)
 if names := os.environ["FORGOTTEN"].split():

@@ -22,7 +22,8 @@ class Shipper(RoleSettings):
     validate_memory_mb: ClassVar[int] = 384
 
     hbase_lanes: int = 2  # processes for HBase, which share the collector's workers
-    hbase_batch_events: int = 15_000  # events per put: 3.5 MB, with a third of the syncs of 5,000
+    # most events per put: 5.6 MB. A larger put costs HBase less for each event, but needs more memory in its lane
+    hbase_batch_events: int = 24_000
     # time limit of a call; a put waits while a dead RegionServer is replaced, including the replay of its log
     hbase_timeout_s: float = 60.0
     hbase_linger_s: float = 0.5  # longest pause between small puts under steady traffic; a burst ends the pauses
