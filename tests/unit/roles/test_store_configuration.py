@@ -73,10 +73,10 @@ def test_of_the_large_heaps_only_a_regionservers_is_rarely_optimized(monkeypatch
     def stop_with_flags(daemon):
         raise StopIteration(java.flags(daemon))
 
-    def is_rarely_optimized(role) -> bool:
+    def has_flags(role, flags) -> bool:
         with pytest.raises(StopIteration) as stopped:
             role.__wrapped__()
-        return set(java.RARELY_OPTIMIZED) <= set(stopped.value.value)
+        return set(flags) <= set(stopped.value.value)
 
     monkeypatch.setattr(java, "install", stop_with_flags)
     monkeypatch.setattr(this_host, "peers", lambda group: [SimpleNamespace(name="store-1", address="127.0.0.1")])
@@ -85,5 +85,8 @@ def test_of_the_large_heaps_only_a_regionservers_is_rarely_optimized(monkeypatch
     monkeypatch.setattr(this_host, "artifacts", lambda name: name)
     monkeypatch.setattr(this_host, "heap_mb", lambda group: heap_mb)
     monkeypatch.setattr(hbase.snappy, "java_options", tuple)
-    assert is_rarely_optimized(hbase.hbase_regionserver)
-    assert is_rarely_optimized(hbase.hbase_thrift) == (heap_mb < java.LARGE_HEAP_MB)
+    is_small = heap_mb < java.LARGE_HEAP_MB
+    assert has_flags(hbase.hbase_regionserver, java.RARELY_OPTIMIZED)
+    assert has_flags(hbase.hbase_thrift, java.RARELY_OPTIMIZED) == is_small
+    assert has_flags(hbase.hbase_regionserver, java.QUICKLY_OPTIMIZED) == is_small
+    assert not has_flags(hbase.hbase_thrift, java.QUICKLY_OPTIMIZED)
