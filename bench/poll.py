@@ -56,7 +56,7 @@ def main() -> None:
     parser.add_argument("--since", default="d1d28467", help="the revision to accept beside (default: d1d28467)")
     parser.add_argument("--rounds", default="5", help="of read, accept, table and --beside (default: 5)")
     parser.add_argument("--for", dest="lasting", default="3s", help="duration of a round's run (default: 3s)")
-    parser.add_argument("--beside", metavar="REVISION", help="compare results, on new demos of both revisions")
+    parser.add_argument("--beside", metavar="REVISION", help="compare two polls and accepting, on new demos of both")
     parser.add_argument("--provider", choices=("nspawn", "processes"), default="nspawn", help="of those demos")
     phones.add_options(parser)
     arguments = parser.parse_args()

@@ -56,6 +56,11 @@ class Timing(NamedTuple):
     storing_cpu_s: float  # of the RegionServers, from the first vote until all are stored; 0 except on local hosts
     regionserver_cpu_s: float  # the same until the result
 
+    @property
+    def multiple(self) -> float:
+        """The wait for the result, as a multiple of accepting."""
+        return self.final_s / self.accept_s
+
     def rows(self, voters: int) -> list[Row]:
         ready_s = max(self.shipped_s, self.closed_s)
         counting_s = self.counting_s
@@ -63,7 +68,7 @@ class Timing(NamedTuple):
         return [
             (f"{voters:,} votes accepted in", f"{self.accept_s:.2f} s", ""),
             ("last 204 to final result", f"{self.final_s:.2f} s", ""),
-            ("  as a multiple of accepting", f"{self.final_s / self.accept_s:.2f}", "at most 2"),
+            ("  as a multiple of accepting", f"{self.multiple:.2f}", "at most 2"),
             ("  shipping", f"{self.shipped_s:.2f} s", ""),
             ("  closing, meanwhile", f"{self.closed_s:.2f} s", ""),
             ("  waiting after both", f"{counting_s - ready_s:.2f} s" if counting_s else "", ""),
@@ -129,7 +134,8 @@ def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
     names = show, poll, "-t", topology
     _command(code, "open", *names)
     with watching_ledger(inventory, show, votes.voters) as watch:
-        idle_cpu_s = _regionserver_cpu_s(inventory)
+        idle = services.cpu_ms(inventory.topology.name)
+        idle_cpu_s = idle[REGIONSERVER] / 1000
         plan = Plan(show, votes.voters, votes.within_s, poll=poll, deadline_s=DEADLINE_S)
         burst, first_sent, last_acked = send_as_phones(inventory, plan, votes.delays_ms)
         before = services.cpu_ms(inventory.topology.name)
@@ -140,6 +146,7 @@ def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
         final_s = time.monotonic() - last_acked
         regionserver_cpu_s = _regionserver_cpu_s(inventory) - idle_cpu_s
     if busiest := services.describe_since(inventory.topology.name, before):
+        print(f"CPU until the last 204: {services.describe(before - idle)}", file=sys.stderr)
         print(f"CPU from the last 204 to the result: {busiest}", file=sys.stderr)
     expected = _choices(Burst(burst.run, plan))  # phones have the same ones, and take longer to compute
     if Counter(final["votes"]) != expected:

@@ -17,5 +17,8 @@ def cpu_ms(network: str) -> Counter[str]:
 
 def describe_since(network: str, before: Counter[str]) -> str:
     """The busiest services since `cpu_ms` returned `before`."""
-    used = (cpu_ms(network) - before).most_common()
-    return ", ".join(f"{name} {ms / 1000:.1f} s" for name, ms in used if ms >= NOTABLE_MS)
+    return describe(cpu_ms(network) - before)
+
+
+def describe(used_ms: Counter[str]) -> str:
+    return ", ".join(f"{name} {ms / 1000:.1f} s" for name, ms in used_ms.most_common() if ms >= NOTABLE_MS)

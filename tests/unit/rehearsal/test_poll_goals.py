@@ -4,24 +4,19 @@ from bench.poll_beside import Measured, goals
 from bench.poll_timing import Timing
 
 
-def poll(final_s: float, cpu_s: float, regionserver_cpu_s: float = 0) -> Timing:
-    return Timing(5, 1, 2, 3, final_s, cpu_s, 100, regionserver_cpu_s, regionserver_cpu_s)
+def poll(accept_s, final_s):
+    return Timing(accept_s, 0, 0, 0, final_s, 0, 0, 0, 0)
 
 
-def test_each_goal_has_both_figures_and_their_ratio():
-    before = Measured(40, 4, 2, [poll(20, 2), poll(15, 2)], [poll(9, 2, 12), poll(9, 2, 8)])
-    now = Measured(30, 5, 2, [poll(10, 1), poll(5, 1)], [poll(9, 1, 10), poll(9, 9, 6)])
-    assert [row[1:] for row in goals(before, now)] == [
-        ("4.00", "2.00", "", "at most 2"),
-        ("3.00", "1.00", "", "at most 2"),
-        ("2.00", "1.00", "0.50", "at most 0.87"),
-        ("20.00", "16.00", "0.80", "at most 0.85"),
-        ("2.00", "2.00", "1.00", "at most 1"),
-        ("40.00", "30.00", "0.75", "at most 1"),
-        ("4.00", "5.00", "1.25", "at most 1"),
+def test_each_demo_has_its_own_multiples_and_the_times_are_medians():
+    before = [Measured(poll(5, 10), poll(5, 20), [4, 5]), Measured(poll(4, 12), poll(6, 24), [5, 9])]
+    now = [Measured(poll(5, 8), poll(5, 6), [4, 4]), Measured(poll(6, 9), poll(4, 5), [1, 8])]
+    assert [row[1:4] for row in goals(before, now)] == [
+        ("2.00", "1.60", "0.80"),
+        ("4.00", "1.20", "0.30"),
+        ("3.00", "1.50", "0.50"),
+        ("4.00", "1.25", "0.31"),
+        ("11.00", "8.50", "0.77"),
+        ("22.00", "5.50", "0.25"),
+        ("5.00", "4.00", "0.80"),
     ]
-
-
-def test_processes_have_no_large_heap_and_no_converge():
-    measured = Measured(demo_s=20, accept_s=2, polls=[poll(10, 1)])
-    assert [row[0].split()[0] for row in goals(measured, measured)] == ["burst", "poll", "accepting", "demo:"]
