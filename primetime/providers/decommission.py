@@ -8,7 +8,7 @@ from functools import partial
 
 from primetime.converge.removal.refusals import REPLICATED
 from primetime.core import notices
-from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
 from primetime.inventory import only_copies, unstarted
@@ -105,6 +105,8 @@ def _with_undeclared(topology: Topology, progress: Progress | None) -> Topology:
     names = hosts.list_undeclared(topology, hosts.existing_states(topology))
     if not names:
         return topology
+    if lost := locator_of(topology).lost_among(names):  # servers, which primetime cannot start
+        raise NotAsDeclared(f"{topology.name}: no host was removed", changes.removal_advice(topology, lost))
     driver = driver_for(topology)
     stopped = [node for node in driver.list_nodes() if node.name in names and node.state != "running"]
     if stopped and progress:

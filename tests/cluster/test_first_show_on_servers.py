@@ -257,7 +257,7 @@ def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up
 def test_the_advised_command_abandons_the_collector_with_the_protection_on(team: Team) -> None:
     refusal = team.second.run("primetime converge --during-show", code=3)
     [advised] = re.findall(r"primetime down .*--purge[ a-z-]*$", refusal, re.MULTILINE)
-    assert "has protect_data" in team.second.run(advised.replace(ABANDONED, "collector-2") + " --yes", code=1)
+    assert advised in team.second.run(advised.replace(ABANDONED, "collector-2") + " --yes", code=3)
     team.second.run(f"{advised} --yes")
     with editing(team.second) as topology:
         move_show(topology, timedelta(hours=-3))

@@ -18,6 +18,7 @@ from primetime.inventory.locator import locator_of
 from primetime.inventory.model import STOPPED, HostsDown, NoHostUp
 from primetime.inventory.records.maintenance import Window
 from primetime.providers.base import provider_for
+from primetime.providers.decommission import leave
 from primetime.providers.local.changes import undeclared_sentence
 from primetime.providers.servers import checks
 from primetime.providers.servers.provider import ServersProvider
@@ -108,6 +109,13 @@ def test_a_server_that_answers_or_is_declared_stays_protected(servers, named, lo
     servers.states[lost] = (UNREACHABLE, NO_ROUTE)
     assert servers.run(["down", "--node", named, "--purge", "--yes"]) == "data_protected"
     assert len(servers.claimed) == 3
+
+
+def test_a_lost_server_that_keeps_another_one_from_leaving_gets_the_same_advice(servers):
+    servers.states["cache-3"] = (UNREACHABLE, NO_ROUTE)
+    with pytest.raises(PrimetimeError, match="no host was removed") as refusal:
+        leave(servers.topology, ["cache-2"], print)
+    assert advised_command(refusal.value) == ["down", "--node", "cache-3", "--purge"]
 
 
 def test_a_server_that_answers_is_drained_and_not_purged(servers):
