@@ -349,7 +349,7 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
 @pytest.mark.gate
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
     team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
-    admitting = hosts_that_admit(team.first)  # none, if the step that revokes this operator has run
+    is_revoked = not can_log_in(team.first, STOPPED)  # by a step outside the gate
     [purge] = own_commands(SERVERS, "racks --purge")
     assert "has protect_data" in team.second.run(purge, code=1)
     with editing(team.second) as topology:
@@ -359,8 +359,8 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
     for node in REMAINING:
         differences = team.centre.state(ADDRESSES[node]) ^ team.bare[node]
         assert [line for line in differences if not PACKAGE_USER.search(line)] == [], node
-    assert hosts_that_admit(team.second) == REMAINING
-    assert hosts_that_admit(team.first) == admitting
+    assert hosts_that_admit(team.first) == ([] if is_revoked else REMAINING)  # the image has this key
+    assert hosts_that_admit(team.second) == (REMAINING if is_revoked else [])  # an added key stays if it is the last
 
 
 @pytest.mark.gate
