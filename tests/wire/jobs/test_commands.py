@@ -22,7 +22,7 @@ from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.jobs.channel import Channel
 from primetime.jobs.follower import Follower
-from primetime.shows import leftovers
+from primetime.shows import leftovers, retention
 from primetime.shows.ready import services
 from primetime.storage.hbase import rpc
 from primetime.storage.hbase.thrift_gateway import Gateway
@@ -190,6 +190,12 @@ def test_few_requests_precede_the_answer_of_a_closing_and_of_a_result(cluster, m
         requests.clear()
         run(cluster, THERE, "poll", action, "quiz-20261114", THERE)
     assert before_answer == [{"gateway": 5, "Redis": 3}, {"gateway": 2, "Redis": 2, "job": 5}]
+
+
+def test_a_stored_show_is_found_among_names_without_events(cluster):
+    with closing(hbase_of(live(load(str(cluster.file))))) as hbase:
+        assert retention.find_stored(hbase, ["a", SHOW[:-1], SHOW, f"{SHOW}0", "z"]) == {SHOW}
+    assert SHOW in run(cluster, THERE, "poll", "list").data["shows"]
 
 
 def test_an_erasure_is_equal(cluster, monkeypatch):
