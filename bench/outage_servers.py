@@ -222,7 +222,7 @@ def compare_with_ssh(cluster: Servers) -> bool:
     for name, timing in cluster.time_desk():
         timings[name].append(timing)
     plain_s = median(timing.seconds for timing in timings[PLAIN])
-    rows = [(PLAIN, "", "", f"{plain_s:.2f}", "1", "")]
+    rows: list[tuple[str, ...]] = [(PLAIN, "", "", f"{plain_s:.2f}", "1", "")]
     is_met = True
     for name, goal in IN_PLAIN_LOGINS.items():
         answer_s = median(timing.answer_s for timing in timings[name])
