@@ -17,7 +17,7 @@ from types import FrameType, SimpleNamespace
 from typing import Any, NamedTuple
 
 from jinja2 import FileSystemLoader
-from pyinfra.api import arguments, command, facts, operations, util
+from pyinfra.api import arguments, command, facts, inventory, operations, util
 from pyinfra.api.exceptions import OperationError
 from pyinfra.api.host import Host, HostData
 from pyinfra.api.operation import OperationMeta, operation
@@ -48,6 +48,8 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (_OPERATION, "pop_global_arguments"),
     (_OPERATION, "make_hash"),
     (command, "shlex"),
+    (inventory, "get_all_connectors"),
+    (inventory, "get_execution_connectors"),
     (util, "FileSystemLoader"),
     (util, "get_file_io"),
     (operations, "_run_host_op_with_context"),
@@ -87,8 +89,7 @@ def install() -> None:
     # so are their values for each fact of an operation, which is another tenth
     _replace(facts, "pop_global_arguments", shared_work.arguments_of_fact)
     _replace(_OPERATION, "pop_global_arguments", shared_work.arguments_of_operation)
-    # every host hashes the same lines for an operation
-    _replace(_OPERATION, "make_hash", lambda lines: _hash_of(tuple(lines)))
+    _replace(_OPERATION, "make_hash", lambda lines: _hash_of(tuple(lines)))  # the same for every host
     # and the signature of each fact's command, which is a twentieth
     _replace(facts, "getcallargs", shared_work.arguments_by_name)
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
@@ -183,6 +184,14 @@ def _replaced(module: Any, name: str, replacement: object) -> Iterator[None]:
         yield
     finally:
         _replace(module, name, before)
+
+
+@contextmanager
+def only_connector(connector: type) -> Iterator[None]:
+    """Give a new inventory's hosts this connector. pyinfra would search all packages twice, and import ten others."""
+    named = {"ssh": connector}
+    with _replaced(inventory, "get_all_connectors", dict), _replaced(inventory, "get_execution_connectors", named.copy):
+        yield
 
 
 def run_operation(state: State, op_hash: str, on_exception: Callable[[Host, BaseException], None]) -> None:

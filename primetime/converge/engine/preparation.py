@@ -44,12 +44,11 @@ def create_state(inventory: Inventory, limit: list[str], here: str, *, use_cache
     for name, data in groups["all"]:
         own_files = host_groups.own_files(inventory.topology, nodes[name])
         everyone.append((name, {**_data_of(*own_files), **data}))
-    hosts = Hosts((everyone, _data_of("all")), **named)  # type: ignore[no-untyped-call]
-    connector = _choose_connector(here, use_cache)
+    with pyinfra_patches.only_connector(_choose_connector(here, use_cache)):
+        hosts = Hosts((everyone, _data_of("all")), **named)  # type: ignore[no-untyped-call]
     for host in hosts:
         data = pyinfra_patches.merge_data(host, inventory.settings(nodes[host.name]))
         check_host_data(data, host.name, host.groups)
-        host.connector_cls = connector
     config = Config()
     ctx_config.set(config)
     ctx_inventory.set(hosts)

@@ -7,7 +7,7 @@ from pyinfra.api.state import StateStage
 
 from primetime.converge import this_host
 from primetime.storage.hbase import HbaseUnavailable, admin
-from roles.hbase import deploy, tables
+from roles.hbase import deploy, regions, tables
 from roles.hbase.tables import create_after_start
 from tests.support.aws.answers import Answers, pauses  # noqa: F401
 
@@ -57,10 +57,10 @@ def test_a_plan_does_not_take_silence_for_missing_tables(monkeypatch, unit, answ
     monkeypatch.setattr(this_host, "settings", lambda cls: cls())
     monkeypatch.setattr(deploy.snappy, "works_everywhere", lambda: True)
     monkeypatch.setattr(deploy, "state_of", lambda _: {"UnitFileState": unit})
-    monkeypatch.setattr(deploy, "create_tables", operation.update)
+    monkeypatch.setattr(tables, "create_tables", operation.update)
     monkeypatch.setattr(this_host, "asked", lambda *_: unit)
-    monkeypatch.setattr(deploy.regions, "forget_removed_servers", dict)
-    monkeypatch.setattr(deploy.regions, "split_events", (splitting := {}).update)
+    monkeypatch.setattr(regions, "forget_removed_servers", dict)
+    monkeypatch.setattr(regions, "split_events", (splitting := {}).update)
     deploy.hbase_tables._inner()
     assert bool(splitting) == (answers[-1] is False)
     assert name in operation["name"]
