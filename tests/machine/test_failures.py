@@ -105,7 +105,7 @@ def test_a_host_that_refuses_ssh_is_named_and_a_dry_run_exits_1(hosts: Cli) -> N
     failed = json.loads(done.stdout.splitlines()[-1])["failed"]
     assert done.returncode == 1
     assert [(failure["host"], failure["operation"]) for failure in failed] == [("cache-2", "connect")]
-    assert "port 22 on 192.168.251.11" in failed[0]["said"]
+    assert "192.168.251.11 port 22: Connection refused" in failed[0]["said"]
     assert hosts.json("converge")["failed"] == []
 
 
