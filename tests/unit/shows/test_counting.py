@@ -1,5 +1,6 @@
 """The rules of a count, on a few events in the table `events`. Python and the compiled loops each follow them."""
 
+import io
 import json
 import zlib
 from array import array
@@ -201,3 +202,39 @@ def test_a_scan_lists_each_wanted_event_once(wanted):
     scan = Scan(poll(), wanted=None if wanted is None else set(names))
     list(scan.parts(stored(*votes), ALL_TIME))
     assert sorted(array("Q", scan.identities)) == sorted(names)
+
+
+def test_a_poll_may_have_a_number_as_its_name(language):
+    assert numbers(Count(stored(vote("ann", "a", poll=7)), replace(poll(), name="7"))) == {"a": 1}
+
+
+def test_a_faulty_copy_of_a_counted_vote_does_not_replace_it():
+    same_id = {"id": json.loads(ballot("ann", "a"))["id"]}
+    hbase = stored(vote("ann", "a", fields=same_id), vote("ann", "b", fields=same_id, poll="x"))
+    assert Count(hbase, poll(), is_open=is_semi).faulty == FaultyVotes()
+
+
+@pytest.mark.parametrize("language", ["compiled"], indirect=True)
+@pytest.mark.parametrize(
+    ("choice", "is_compiled"), [("x" * 64, True), ("x" * 65, False), ("x\0", False), ("x\1", True)]
+)
+def test_python_counts_a_poll_whose_names_do_not_fit_the_compiled_loops(language, choice, is_compiled):
+    unusual = replace(poll(), spec=replace(SPEC, choices={"a": "", choice: ""}))
+    scan = Scan(unusual)
+    [part] = scan.parts(stored(vote("ann", "a")), ALL_TIME)
+    assert (counting.Judge(unusual).add_compiled(scan, part) is not None) is is_compiled
+
+
+@pytest.mark.parametrize(("votes", "writes"), [(2, 0), (3, 1), (5, 1), (6, 2)])
+def test_votes_go_to_disk_each_time_that_the_buffers_are_full(language, monkeypatch, votes, writes):
+    class File(io.BytesIO):
+        def write(self, data):
+            sizes.append(len(data))
+            return super().write(data)
+
+    sizes = []
+    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 3)
+    monkeypatch.setattr(ballots, "TemporaryFile", lambda **_: File())
+    monkeypatch.setattr(ballots._Partitions, "read", lambda *_: ())
+    list(Scan(poll()).parts(stored(*(vote("ann", "a", salt=salt) for salt in range(votes))), ALL_TIME))
+    assert len(sizes) == writes

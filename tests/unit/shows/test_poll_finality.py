@@ -225,3 +225,61 @@ def test_a_final_result_has_its_time_its_digest_and_the_clocks_that_were_off(ope
     result = operator.result(lambda: clock_at(CLOSED_MS + 7, c2=-800)).to_json()
     assert (result["recorded_ms"], len(result["ballots_sha256"])) == (CLOSED_MS + 7, 64)
     assert result["clocks_off_ms"] == {"c1": 900, "c2": -800}
+
+
+@pytest.mark.parametrize(
+    ("may_lack_votes", "accepted", "accepted_ms", "is_named"),
+    [
+        (True, 1, OPENED_MS, True),
+        (True, 1, OPENED_MS - 1, False),
+        (True, 0, OPENED_MS, False),
+        (False, 1, OPENED_MS, False),
+    ],
+)
+def test_an_accepted_loss_is_named_only_if_it_can_have_had_votes(
+    operator, monkeypatch, may_lack_votes, accepted, accepted_ms, is_named
+):
+    def stored_events(*arguments, real=completeness.StoredEvents):
+        stored = real(*arguments)
+        stored.notes = {SHOW: SimpleNamespace(accepted=accepted, accepted_ms=accepted_ms)}
+        return stored
+
+    if may_lack_votes:
+        monkeypatch.setattr(completeness, "_compare_segments", lambda *_: ([], [], True))
+    monkeypatch.setattr(completeness, "StoredEvents", stored_events)
+    operator.open()
+    operator.close()
+    assert bool(operator.result().poll.result.reservations) is is_named
+
+
+def test_missing_events_are_counted_and_make_the_ledger_compare_the_show_again(operator, monkeypatch):
+    notes = []
+    monkeypatch.setattr(completeness.digests, "write_notes", lambda *given: notes.append(given[-1]))
+    operator.hbase.tables["events"].clear()
+    operator.open()
+    operator.close()
+    assert " 2 events of the poll's time" in operator.result().verdict.reasons[0] and notes == [{"compared": -1}]
+
+
+@pytest.mark.parametrize(
+    ("number", "show", "periods"),
+    [(2, SHOW, [(OPENED_MS, NEVER_MS)]), (9, SHOW, [(0, NEVER_MS)]), (2, "talent", [(OPENED_MS, CLOSED_MS)])],
+)
+def test_the_shows_open_segment_is_read_from_the_start_of_the_one_before(operator, tmp_path, number, show, periods):
+    writer = Writer(tmp_path, number).write(ballot("cyd", "a", show=show), received_ms=CLOSED_MS)
+    ship(tmp_path, operator.hbase)
+    writer.die()
+    assert completeness.periods_with_votes(operator.hbase, POLL) == periods
+
+
+def test_an_open_segment_of_another_show_does_not_hold_a_poll_without_votes(tmp_path):
+    operator = Operator(None)
+    operator.survey = surveying(tmp_path)
+    Writer(tmp_path).write(ballot("ann", "a", poll="semi"), received_ms=OPENED_MS - 9000).seal()
+    writer = Writer(tmp_path, 2).write(ballot("bob", "a", show="talent"), received_ms=OPENED_MS)
+    ship(tmp_path, operator.hbase)
+    operator.open()
+    operator.close()
+    is_final = operator.result().is_final
+    writer.die()
+    assert is_final

@@ -5,6 +5,7 @@ from collections import Counter
 
 import pytest
 
+from primetime.storage.classify import select
 from primetime.storage.counts.encoding import Outcomes, encode, encode_votes
 from primetime.storage.polls.records import Window
 from primetime.storage.spool.segment_stream import Move
@@ -24,6 +25,8 @@ def cast(request):
     """Returns (key of the votes, user) → choice, and the outcomes. A broken event forces the slow way."""
 
     def cast(*events, at_ms=500, windows=WINDOWS):
+        for event in events:
+            select(event)  # only a show that was seen before takes the fast way
         outcomes = Outcomes()
         move = Move("", "1:0", [*events, *request.param], received_ms=at_ms)
         polls = json.loads(encode(move, "source", 1, windows, outcomes=outcomes))["polls"]
@@ -76,6 +79,7 @@ def test_each_show_poll_and_place_has_its_own_ballots(cast):
         (changed(ballot("ann", "a"), type="Vote"), ("final", "malformed")),
         (changed(ballot("ann", "a", poll="other"), type="Vote"), None),
         (changed(ballot("ann", None), type="open"), None),
+        (changed(ballot("ann", "a"), type="open", data="text"), None),
     ],
 )
 def test_each_faulty_vote_is_noted_and_the_next_one_counts(cast, faulty, fault):
@@ -92,3 +96,8 @@ def test_a_vote_outside_the_window_counts_only_while_the_poll_has_none(cast, at_
 def test_an_unverified_ballot_has_its_own_keys_and_names_the_verified_ones():
     [poll] = json.loads(encode_votes("quiz", "top", {(False, 2): {"ann": "1:id:a"}}))["polls"]
     assert (poll["vote"], poll["other"]) == ("vote:quiz/unverified/2:top", ["vote:quiz/2:top", "tally:quiz:top"])
+
+
+def test_the_same_poll_of_the_next_show_has_its_own_ballots(cast):
+    choices, _ = cast(ballot("ann", "a"), ballot("bob", "b", show="talent"))
+    assert choices == {(":final", "ann"): "a", ("talent:final", "bob"): "b"}
