@@ -12,7 +12,7 @@ from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, DONE, GATED, LOST, OPEN, RESTORED, TABLE, Row
 from tests.support.shipping import SPOOL, MemoryHbase
 
-SINCE_MS, UNTIL_MS = 10_500, 20_000
+SINCE_MS, UNTIL_MS = 10_005, 20_000
 SEGMENT = SegmentId(f"{SPOOL}-w00", 5)
 READ = SurveyedSpool("c-1", at_ms=UNTIL_MS)
 UNREAD = SurveyedSpool("c-2", trouble="no answer")

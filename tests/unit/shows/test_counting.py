@@ -5,6 +5,7 @@ import json
 import zlib
 from array import array
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -238,3 +239,28 @@ def test_votes_go_to_disk_each_time_that_the_buffers_are_full(language, monkeypa
     monkeypatch.setattr(ballots._Partitions, "read", lambda *_: ())
     list(Scan(poll()).parts(stored(*(vote("ann", "a", salt=salt) for salt in range(votes))), ALL_TIME))
     assert len(sizes) == writes
+
+
+def test_the_ballots_have_all_that_the_compressor_gives_before_its_end(monkeypatch):
+    compressor = SimpleNamespace(compress=bytes, flush=lambda: b"end")
+    monkeypatch.setattr(counting, "isal_zlib", SimpleNamespace(compressobj=lambda _: compressor))
+    assert Count(stored(vote("ann", "a")), poll()).pieces == [f"{counting.HEADER}\n1,1,a,{OPENED_MS},1\nend".encode()]
+
+
+def test_an_event_whose_receipts_are_on_two_pages_is_listed_once():
+    hbase = stored(vote("ann", "a", at_ms=(EARLY_MS, OPENED_MS)))
+    assert len(array("Q", Count(hbase, poll(), [(0, OPENED_MS), (OPENED_MS, CLOSED_MS)]).identities)) == 1
+
+
+def test_the_order_of_voters_is_new_for_each_count_and_does_not_follow_their_names(language):
+    names = [f"u{number:02}" for number in range(30)]
+    first, second = (sorted(names, key=ballots.UsualVotes(poll()).voter_key) for _ in range(2))
+    assert first != second and names not in (first, second)
+    assert len({ballots.UsualVotes(poll()).voter_key(name) % ballots.PARTITIONS for name in names}) > 1
+
+
+@pytest.mark.parametrize("language", ["compiled"], indirect=True)
+def test_the_rows_of_a_table_have_room_for_the_longest_name(language):
+    scan = Scan(poll())
+    [part] = scan.parts(stored(vote("u" * 255, "a")), ALL_TIME)
+    assert b"u" * 255 in counting.Judge(poll()).add_compiled(scan, part, as_table=True)

@@ -50,3 +50,12 @@ def test_a_refill_is_needed_only_after_the_opening_and_fails_during_a_reconcilia
     live_counts.refill(MemoryHbase(), client, POLL, OPENED_MS)
     with pytest.raises(PrimetimeError, match="reconciling"):
         live_counts.refill(MemoryHbase(), client, POLL, OPENED_MS + 1)
+
+
+def test_a_refill_waits_only_for_the_spools_that_hbase_has_a_record_of(client, monkeypatch):
+    awaited = []
+    monkeypatch.setattr(live_counts.spool_records, "removed", lambda _: {"recorded": 0})
+    monkeypatch.setattr(live_counts, "read_positions", lambda _: {"recorded": "1:5", "past": "1:7"})
+    monkeypatch.setattr(live_counts, "wait_for_hbase", lambda _, positions, *__: awaited.extend(positions))
+    live_counts.refill(MemoryHbase(), client, POLL, CLOSED_MS)
+    assert awaited == ["recorded"]

@@ -6,13 +6,17 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.verdict import Verdict
+from primetime.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS, Account, Discrepancy
+from primetime.ledger.shipped import ShippingCheck
 from primetime.shows.polls import completeness, doubts, live_counts, results
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
 from primetime.storage.polls.records import NEVER_MS, FaultyVotes, Mark, Poll, Tally
+from primetime.storage.spool.directory import SegmentId
+from primetime.storage.tables.ledger import DONE, OPEN, POLLS, Row
 from primetime.storage.tables.segment_polls import Summary
 from tests.support.ledger_checks import ship, surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Operator, ballot, clock_at, nonzero
-from tests.support.shipping import SHOW, Writer
+from tests.support.shipping import SHOW, SPOOL, Writer
 
 OPENING = Mark(OPENED_MS, SPEC)
 CLOSING = Mark(CLOSED_MS, SPEC)
@@ -283,3 +287,46 @@ def test_an_open_segment_of_another_show_does_not_hold_a_poll_without_votes(tmp_
     is_final = operator.result().is_final
     writer.die()
     assert is_final
+
+
+@pytest.mark.parametrize(("kind", "outcome"), [(GONE_FROM_HBASE, "failed"), (UNCERTAIN_LOSS, "not_proved")])
+def test_after_a_deletion_the_whole_show_is_compared_and_an_uncertain_loss_is_no_failure(
+    operator, monkeypatch, kind, outcome
+):
+    def stored_events(*arguments, real=completeness.StoredEvents):
+        stored = real(*arguments)
+        stored.erased.shows[SHOW] = 1
+        stored.compare_with = lambda *_: SimpleNamespace(problem=Discrepancy(kind, SHOW, "it lacks events"))
+        stored.remember = lambda _: None
+        return stored
+
+    monkeypatch.setattr(completeness, "StoredEvents", stored_events)
+    operator.open()
+    operator.close()
+    verdict = operator.result().verdict
+    assert (verdict.outcome.value, len(verdict.reasons)) == (outcome, 1)
+
+
+def test_only_the_shows_open_segments_with_a_file_add_their_first_time():
+    cases = [(DONE, SHOW, [10]), (OPEN, "talent", [20]), (OPEN, SHOW, None), (OPEN, SHOW, []), (OPEN, SHOW, [40, 30])]
+    accounts, files = [], {}
+    for number, (state, show, times_ms) in enumerate(cases):
+        accounts.append(Account(SegmentId("source", number), number, "c-1", Row(state, stored_by_show={show: 1})))
+        if times_ms is not None:
+            files[str(accounts[-1].segment)] = SimpleNamespace(seconds=[(at_ms, 0) for at_ms in times_ms])
+    assert completeness._open_segment_starts(SHOW, ShippingCheck((), (), (), accounts=accounts, files=files)) == [30]
+
+
+@pytest.mark.parametrize(("summarised", "is_complete"), [(6, False), (7, True)])
+def test_the_summaries_must_cover_all_merged_rows_that_name_the_poll(monkeypatch, summarised, is_complete):
+    segment = SegmentId(f"{SPOOL}-w00", 1)
+    rows = {
+        SegmentId("merged", number): Row(DONE, stored_by_show={SHOW: events}, notes=notes)
+        for number, (events, notes) in enumerate([(3, {}), (4, {}), (5, {POLLS: "of other polls"})])
+    }
+    monkeypatch.setattr(completeness, "is_merged", lambda _: True)
+    monkeypatch.setattr(completeness.ledger, "merged_ranges", lambda own: [segment] if len(own) == 2 else [])
+    monkeypatch.setattr(
+        completeness.segment_polls, "read", lambda *_, **__: {f"{segment}/0": Summary(0, 0, summarised, None)}
+    )
+    assert (completeness._read_summaries(None, POLL, rows) is not None) is is_complete

@@ -200,3 +200,8 @@ def test_only_an_opening_or_closing_without_a_revision_is_plain(name, is_plain):
 def test_a_revoked_token_reads_nothing():
     names = ("token-a", "token-b", "revoked-b", "revision-a")
     assert records.parse_tokens(stored(dict.fromkeys(names, ""))) == {"a": "quiz"}
+
+
+def test_a_result_keeps_the_corrections_that_preceded_it():
+    marks = ((OPENED, Mark(90, SPEC)), (OPENED, OPENING), (CLOSED, CLOSING))
+    assert parsed({"result": FinalResult(OPENING, CLOSING, RESULT.tally, 300, "", (), {}, marks)}).marks == marks
