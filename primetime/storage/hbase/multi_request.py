@@ -99,7 +99,7 @@ def request(actions: Sequence[RegionAction]) -> bytes:
     parts = []
     for action in actions:
         region = field(1, _REGION_BY_NAME + field(2, action.region))
-        mutations = []
+        mutations: list[bytes] = []
         for index, (row, cells, _) in enumerate(action.puts):
             after_row = _after_row(cells)
             mutations += _before_row(index, len(row), len(after_row)), row, after_row
