@@ -102,14 +102,8 @@ class ThisMachineProvider(DriverProvider):
         return Deleted(lines=[f"{self.topology.name} {outcome}"])
 
     def _describe_nothing_left(self, searched: str) -> str:
-        """The secrets outlive the hosts, because a backup needs its key, and a person has set some of them."""
-        from primetime.topology.secrets import topology as secrets  # imported late, like doctor
-        from primetime.topology.secrets.store import Store
-
-        store = secrets.store(self.topology)
-        has_secrets = isinstance(store, Store) and store.file.exists()
-        kept = f" but its secrets, which {home()} keeps for the next up" if has_secrets else ""
-        return f"nothing left behind ({searched}){kept}"
+        """Secrets and records outlive the hosts, because a backup needs its key and its list of forgotten viewers."""
+        return f"nothing left behind ({searched}) outside of {home()}, which keeps its secrets, logs and records"
 
     def check_stop(self) -> None:
         """Raise PrimetimeError if `stop` cannot work. This runs before the lock is taken."""

@@ -11,7 +11,6 @@ from primetime.providers import decommission, doctor
 from primetime.providers.base import Deleted, DownOptions, provider_for
 from primetime.providers.local import hosts
 from primetime.topology import load
-from primetime.topology.secrets import topology as secrets
 from primetime.verify.run import group_sizes, summarise
 
 
@@ -50,13 +49,11 @@ def test_down_says_deleted_only_of_a_cluster_that_existed(monkeypatch, no_local_
     assert line.startswith(f"ha {outcome}; nothing left behind")
 
 
-def test_down_says_that_the_secrets_stay(monkeypatch, no_local_hosts, tmp_path):
+def test_down_names_the_folder_in_which_secrets_and_logs_stay(monkeypatch, no_local_hosts, tmp_path):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     monkeypatch.setattr(hosts, "remaining", lambda _: [])
-    local = provider_for(load("ha"))
-    assert "secrets" not in local.confirm_deleted(Deleted()).lines[0]
-    secrets.make_missing(local.topology)
-    assert f"but its secrets, which {tmp_path} keeps" in local.confirm_deleted(Deleted()).lines[0]
+    [line] = provider_for(load("ha")).confirm_deleted(Deleted()).lines
+    assert f"outside of {tmp_path}, which keeps its secrets, logs" in line
 
 
 @pytest.mark.parametrize("members", [0, 1, 2])
