@@ -76,6 +76,8 @@ def serving(topology: Topology, show: str, address: Address, reporter: Reporter)
         url = address.public or f"{'https' if shared else 'http'}://{host}:{port}"
         hosts = [*names(host, port), urlsplit(url).netloc, urlsplit(url).netloc.removesuffix(":443")]
         reached_at = str(urlsplit(url).hostname)
+        if shared and not address.public:
+            _require_private(host, url)
         certificate = _certificate(topology, reached_at, reporter) if shared else ""
         block.enter_context(links.announcing(topology, show, url))
         readings = Readings(live(topology), show)
@@ -94,6 +96,15 @@ def _require_possible(topology: Topology, address: Address) -> None:
         raise UsageError("the desk serves no plain HTTP on a network", hint="write --public as https://IP-ADDRESS")
     if not topology.in_group("hbase_thrift"):
         raise UsageError(f"polls need HBase, which {topology.given} lacks", hint="choose another topology")
+
+
+def _require_private(host: str, url: str) -> None:
+    """A public certificate needs an outside authority, which publishes the address."""
+    if not _is_private(host):
+        raise UsageError(
+            f"{host} is no private address, so this machine cannot issue the desk's certificate",
+            hint=f"write a private one after --share, or add --public {url} to get a certificate by ACME",
+        )
 
 
 def _certificate(topology: Topology, host: str, reporter: Reporter) -> str:

@@ -361,6 +361,13 @@ def test_a_wrong_command_line_is_refused(studio, words, problem):
     assert done.code == 2 and problem in done.text
 
 
+def test_no_outside_authority_is_asked_for_a_certificate_without_public(studio, monkeypatch):
+    monkeypatch.setattr(own_authority, "NETWORKS", ("10.0.0.0/8",))  # so that the loopback counts as public
+    monkeypatch.setattr(session, "_certificate", Mock(side_effect=AssertionError("it asked for one")))
+    done = studio.run("stage", "--desk", "--share", "127.0.0.1", "--port", "0")
+    assert done.code == 2 and "add --public https://127.0.0.1:" in done.text
+
+
 def test_the_desk_is_for_the_broadcast_on_air_and_never_for_a_past_one(studio):
     assert {session.choose_show(studio.topology, name) for name in ("", "quiz", studio.show)} == {studio.show}
     with pytest.raises(UsageError, match="no broadcast that is on air or to come"):
