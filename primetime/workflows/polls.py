@@ -171,7 +171,9 @@ class PollControl:
         zone, order, doubted = self.zone, None, None
         at_ms = local_ms if at is None else times.parse_time(at, zone, local_ms)
         with changing(self._topology, f"poll {action}"):
-            self._check_on_air(yes=self._yes)
+            # A show may outlast its overrun. Only one that is on air can have been meant instead.
+            is_plain_closing = action == "close" and not times.is_any_on_air(self._topology, datetime.now(UTC))
+            self._check_on_air(yes=self._yes or is_plain_closing)
             for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
                 collectors = self._ask_collectors()
                 try:

@@ -76,6 +76,11 @@ def zone_of(topology: Topology, show: str) -> ZoneInfo | None:
     return next((ZoneInfo(timed.time_zone) for timed in topology.timed if timed.name == declared), None)
 
 
+def is_any_on_air(topology: Topology, now: datetime) -> bool:
+    coming = broadcasts(topology.timed, now, now + timedelta(days=1))
+    return any(each.since <= now < each.until for each in coming)
+
+
 def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | None:
     """The reason to doubt a show's name now. None if it is on air, or has no declared time."""
     named = series.broadcast_named(topology, show)

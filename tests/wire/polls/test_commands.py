@@ -1,5 +1,7 @@
 """An operator sees a mistake, and can correct it."""
 
+from datetime import timedelta
+
 import pytest
 
 from primetime.core.terminal.console import Console
@@ -96,6 +98,18 @@ def test_a_doubtful_name_is_a_question_that_a_script_answers_with_yes(studio):
         done = studio.poll(action, "--yes", show=studio.last_week)
         assert done.code == 0 and f"{studio.show} is on air" in done.text
     assert done.text.endswith(f"({studio.last_week} of {studio.start:%a %Y-%m-%d})\n")
+
+
+def test_a_poll_closes_off_air_without_a_question_unless_another_broadcast_is_on_air(studio):
+    studio.poll("open", "--yes", show=studio.last_week)
+    assert studio.poll("close", show=studio.last_week).code == 2
+    studio.start -= timedelta(days=1)
+    studio.declare("[a, b]")
+    yesterday = f"quiz-{studio.start + timedelta(days=7):%Y%m%d}"
+    assert [studio.poll(action, show=yesterday).code for action in ("close", "open")] == [2, 2]
+    studio.poll("open", "--yes", show=yesterday)
+    closed = studio.poll("close", show=yesterday)
+    assert closed.code == 0 and closed.data["closed_ms"] and "is not on air" in closed.text
 
 
 def test_a_result_waits_for_redis_only_if_it_may_have_an_earlier_time(studio):
