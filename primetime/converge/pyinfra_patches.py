@@ -77,7 +77,7 @@ def install() -> None:
     if _installed:
         return
     _installed = True
-    _replace(facts, "_get_fact", shared_work.sharing_commands(_reading(facts._get_fact)))
+    _replace(facts, "_get_fact", _reading(shared_work.sharing_commands(facts._get_fact)))
     # pyinfra reads unused source lines around each frame, for every operation, which is a fifth of a dry run
     _replace(util, "stack", lambda: [(frame,) for frame in _frames(sys._getframe(1))])
     _replace(util, "getframeinfo", lambda frame: _FrameInfo(frame.f_code.co_filename, frame.f_lineno))
