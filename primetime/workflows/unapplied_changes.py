@@ -103,7 +103,7 @@ def _describe(comparison: Comparison, command: str) -> Iterator[str]:
         yield f"the last {command} did not finish on {', '.join(comparison.unfinished)}"
     if comparison.not_compared and command == "converge":  # `up` of processes compares their files itself
         hosts = ", ".join(comparison.not_compared) if comparison.compared else "any host"
-        yield f"settings and files were not compared, because no converge is recorded for {hosts}"
+        yield f"settings and files were not compared for {hosts}, where no converge is recorded"
 
 
 def _with_lines(plan: Plan, comparison: Comparison, lines: list[str]) -> Plan:
