@@ -127,7 +127,7 @@ def record_result(
     shipped: ShippingCheck,
     broadcast: Broadcast | None = None,
     *,
-    yes: bool = False,
+    yes: bool,
 ) -> tuple[Verdict, Standing | None]:
     """Count a poll that is due, and record the result if no vote is missing. Raises HbaseUnavailable.
 

@@ -307,6 +307,22 @@ def test_after_a_deletion_the_whole_show_is_compared_and_an_uncertain_loss_is_no
     assert (verdict.outcome.value, len(verdict.reasons)) == (outcome, 1)
 
 
+def test_an_accepted_loss_is_named_when_the_whole_show_is_compared(operator, monkeypatch):
+    def stored_events(*arguments, real=completeness.StoredEvents):
+        stored = real(*arguments)
+        stored.erased.shows[SHOW] = 1
+        stored.compare_with = lambda *_: SimpleNamespace(problem=None)
+        stored.remember = lambda _: None
+        stored.read_listed = lambda _: None
+        stored.notes = {SHOW: SimpleNamespace(accepted=1, accepted_ms=OPENED_MS)}
+        return stored
+
+    monkeypatch.setattr(completeness, "StoredEvents", stored_events)
+    operator.open()
+    operator.close()
+    assert list(operator.result().poll.result.reservations) == ["the loss of 1 stored event was accepted"]
+
+
 def test_only_the_shows_open_segments_with_a_file_add_their_first_time():
     cases = [(DONE, SHOW, [10]), (OPEN, "talent", [20]), (OPEN, SHOW, None), (OPEN, SHOW, []), (OPEN, SHOW, [40, 30])]
     accounts, files = [], {}
