@@ -113,7 +113,8 @@ def arguments_of_operation(state: State, host: Host, given: dict[str, Any]) -> t
     """A cached `pop_global_arguments`. For built-in roles, no host's data has a global argument (`merge_data`)."""
     itself = ctx_host.get()
     own = {name: value for name, value in given.items() if name in arguments.all_argument_meta}
-    key = _key_of_arguments(own) if "original" in vars(itself.data) else None
+    is_for_built_in_role = ctx_host.isset() and "original" in vars(itself.data)
+    key = _key_of_arguments(own) if is_for_built_in_role else None
     if key is None:
         return arguments.pop_global_arguments(state, host, given)
     defaults = ctx_state.get().config, itself.current_deploy_kwargs
