@@ -38,5 +38,5 @@
       listen: changed files
     - name: Restart the services
       ansible.builtin.systemd_service: {name: "{{ item }}", state: restarted}
-      loop: [systemd-journald, primetime-firewall, primetime-collector]
+      loop: [systemd-journald, ssh, primetime-firewall, primetime-collector]
       listen: changed files

@@ -26,7 +26,7 @@ PLAYBOOK = Path(__file__).with_name("collector_playbook.yml")
 WRITTEN = (
     *("/etc/hosts", "/etc/apt/apt.conf.d/60primetime", "/etc/sysctl.d/60-primetime.conf", "/etc/primetime"),
     *("/etc/systemd/journald.conf.d", "/etc/systemd/system/primetime-*.service", "/etc/apt/primetime-keep-packages"),
-    "/opt/primetime/bin",
+    *("/opt/primetime/bin", "/etc/ssh/sshd_config.d/00-primetime.conf"),
 )
 
 
