@@ -54,7 +54,7 @@ def test_no_acknowledged_event_is_lost(cluster: Edited, gateway: GatewayServer) 
         return {cell[1][:26].decode() for cell in list(gateway.hbase.scan("events", b"", b""))}
 
     with sending(cluster) as acknowledged:
-        wait_for(lambda: bool(stored()), "the first event is stored", CLUSTER_S)
+        wait_for(lambda: bool(stored()), "the first event is stored", CLUSTER_S, error=LostEvent)
         assert cluster.apply([Edit("setting", "collector_spool_path", "/var/spool/primetime-2")])
         assert cluster.apply([Edit("remove", "side", "shipper")])
         wait_for(lambda: ".open" in cluster.ssh("side-1", "ls", "/var/spool/primetime-2"), "events wait", CLUSTER_S)

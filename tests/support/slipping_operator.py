@@ -22,7 +22,7 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.support.aws.moto_server import REGION
 from tests.support.aws.topologies import TEXT
-from tests.support.waiting import wait_for
+from tests.support.waiting import LostEvent, wait_for
 
 STORE, DEMO, CLOUD = CLUSTERS = "slips-store", "slips-demo", "slips-cloud"
 SHOWS = ("tonight", "news-20200103", "news-20200102", "news-20200101")  # latest first
@@ -125,7 +125,12 @@ class Project:
             with closing(http_client.Connection(*self._store().endpoint("collector", "http"), timeout=60)) as collector:
                 collector.request("POST", "/events", json.dumps([event]))
                 assert collector.getresponse().status < 300
-        wait_for(lambda: {(show, viewer) for show in shows} <= self.data(STORE), "the events are stored", 180)
+        wait_for(
+            lambda: {(show, viewer) for show in shows} <= self.data(STORE),
+            "the events are stored",
+            180,
+            error=LostEvent,
+        )
         return viewer
 
     def data(self, name):

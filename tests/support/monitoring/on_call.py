@@ -18,7 +18,7 @@ from tests.support.docs.operations_page import REPAIRS, lines_under, page
 from tests.support.first_show.steps import POLL, TOKEN_KEY
 from tests.support.monitoring.channels import Channels
 from tests.support.shipping import ulid
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 WATCH = "watch-1"
 FINDINGS = re.compile(r"primetime (status|verify|plan|ledger$|warehouse status)")  # exit 3 for what is broken
@@ -181,5 +181,5 @@ def require_every_vote(site: Site) -> None:
         with site.start(f"primetime events {site.phones.show}") as process:
             return acknowledged <= {json.loads(line)["id"] for line in process.communicate()[0].splitlines()}
 
-    wait_for(are_stored, f"all {len(acknowledged)} acknowledged votes are stored", 2 * CLUSTER_S)
+    wait_for(are_stored, f"all {len(acknowledged)} acknowledged votes are stored", 2 * CLUSTER_S, error=LostEvent)
     print(f"{time.strftime('%X')} {len(acknowledged)} acknowledged votes are stored")

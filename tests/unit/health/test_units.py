@@ -149,7 +149,7 @@ def loaded(monkeypatch):
     return list(shown)
 
 
-def test_daemons_are_the_running_services_that_somebody_has_installed(loaded):
+def test_daemons_are_the_running_services_that_a_role_or_person_has_installed(loaded):
     assert units.list_daemons() == ["enabled.service", "own.service"]
 
 

@@ -24,7 +24,7 @@ from tests.support.polls import ballot, recount
 from tests.support.servers.process_cluster import process_cluster
 from tests.support.shipping import SHOW
 from tests.support.stage_page import press, sized, text
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.gate, pytest.mark.long]
 
@@ -120,7 +120,7 @@ def test_a_poll_closes_while_its_collector_and_redis_are_down(cluster, tmp_path)
     assert "collector-1" in str(cluster.json("poll", "result", *names, code=3)["verdict"])
     cluster.run("up")
     with in_background(cluster, tmp_path / "out", "events", SHOW, "--follow") as output:
-        wait_for(lambda: '"cyd"' in output(), "the stored events", CLUSTER_S)
+        wait_for(lambda: '"cyd"' in output(), "the stored events", CLUSTER_S, error=LostEvent)
         send(cluster, repeated, ballot("bob", "b", 9000), ballot("dee", "b"))
         wait_for(lambda: '"dee"' in output(), "a new event", CLUSTER_S)
 
