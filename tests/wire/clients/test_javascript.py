@@ -15,7 +15,7 @@ from tests.support.recorded_data import unpack
 from tests.support.servers.collector_server import SHOW, Server, collector
 from tests.support.servers.static_files import served
 from tests.support.viewers import NAMES
-from tests.support.waiting import wait_for
+from tests.support.waiting import LostEvent, wait_for
 
 pytestmark = pytest.mark.long  # needs browsers
 
@@ -106,7 +106,7 @@ def test_a_closing_page_sends_its_waiting_events(browser: Any, origin: str, serv
     )  # nothing is sent but by the end
     ids = send(browser, 40)
     browser.get("about:blank")
-    wait_for(lambda: stored_ids(server) == sorted(ids), "the beacon")
+    wait_for(lambda: stored_ids(server) == sorted(ids), "the beacon", error=LostEvent)
 
 
 def test_an_invalid_event_is_set_aside_and_the_others_of_its_batch_are_stored(
@@ -169,7 +169,7 @@ def test_two_tabs_send_at_once_and_one_delivers_what_the_other_left(browser: Any
     browser.close()
     browser.switch_to.window(second)
     server.start()
-    wait_for(lambda: stored_ids(server) == sorted(ids), "what the closed tab had not sent")
+    wait_for(lambda: stored_ids(server) == sorted(ids), "what the closed tab had not sent", error=LostEvent)
 
 
 def test_a_page_whose_storage_is_full_or_cleared_loses_nothing(browser: Any, origin: str, server: Server) -> None:
@@ -289,7 +289,7 @@ def test_the_beacon_of_a_first_vote_has_a_valid_token_for_any_name(browser: Any,
         browser.execute_async_script("client.close().then(arguments[0])")
         send(browser, 1, user=name, type="vote")
         browser.get("about:blank")
-        wait_for(lambda name=name: name in verified_users(marking), f"the vote of {name}")
+        wait_for(lambda name=name: name in verified_users(marking), f"the vote of {name}", error=LostEvent)
 
 
 @pytest.mark.gate
@@ -325,7 +325,7 @@ def test_a_vote_that_failed_once_is_in_the_last_moment_s_beacon(browser: Any, or
     browser.execute_async_script("const done = arguments[0]; client.close().then(done)")
     server.start()
     browser.get("about:blank")
-    wait_for(lambda: stored_ids(server) == ids, "the beacon")
+    wait_for(lambda: stored_ids(server) == ids, "the beacon", error=LostEvent)
 
 
 def test_the_example_page_votes(browser: Any, origin: str, server: Server) -> None:
