@@ -101,6 +101,7 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
             if words[0] == "help" and words[1:]:  # `in_order` has left it only before a page
                 return _print_page(words[1:], console)
             arguments = _parser(words).parse_args(words)
+            _apply_output_options(arguments, console)
             cleanup.enter_context(confirmation.answering(getattr(arguments, "yes", None)))
             _require_selected(arguments, words)
             cleanup.enter_context(knowledge_for(action_of(arguments)))
@@ -115,6 +116,13 @@ def _run(words: list[str], console: Console, at_end: list[_Step] | None = None) 
             raise
         except (Exception, KeyboardInterrupt) as error:
             return failures.report(error, words, loaded, console)
+
+
+def _apply_output_options(arguments: argparse.Namespace, console: Console) -> None:
+    """The console is older than the parser, so it does not know abbreviations such as `--js`."""
+    console.as_json |= getattr(arguments, "json", False)
+    console.quiet |= getattr(arguments, "quiet", False)
+    console.verbose |= getattr(arguments, "verbose", False)
 
 
 def _print_page(words: list[str], console: Console) -> int:

@@ -49,7 +49,7 @@ class Console:
         self.has_result = False
         self.began_s = time.monotonic()
         self.history_note = ""  # follows the command line in the cluster's history
-        self._live = sys.stderr.isatty() and not verbose
+        self._has_terminal = sys.stderr.isatty()
         self._is_structured = os.environ.pop(PROGRESS_FORMAT, "") == "json"  # not for the commands that this one runs
         self._complained = ""
         self._shown = ""
@@ -61,6 +61,11 @@ class Console:
         self._last_form = ("", "")
         self._last_line_s = 0.0
         self._one_at_a_time = threading.RLock()
+
+    @property
+    def _live(self) -> bool:
+        """Whether progress overwrites its line."""
+        return self._has_terminal and not self.verbose
 
     def print(self, text: str = "", colour: str = "") -> None:
         """Print a line of the result as text. Prints nothing with --json."""

@@ -129,6 +129,11 @@ def test_a_failure_ends_with_a_json_object_too(
     assert json.loads(wrong.out)["error"]["exit"] == wrong.code == 2
 
 
+def test_an_abbreviated_option_for_the_output_has_its_effect(topology, monkeypatch, capsys) -> None:
+    done = Invocation(monkeypatch, capsys, "verify", "--js", "-t", topology)
+    assert json.loads(done.out)["error"]["message"] == "test-nowhere-up: no host is up"
+
+
 def test_a_lock_without_permission_asks_for_root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object) -> int:
         raise PermissionError(13, "Permission denied")
