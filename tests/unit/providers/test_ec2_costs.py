@@ -78,6 +78,15 @@ def test_an_unknown_instance_type_is_never_free(monkeypatch):
     assert "show quiz: unknown" in "\n".join(estimate(topology(), {}, NOW).text_lines())
 
 
+def test_a_show_has_a_price_without_that_of_the_hosts_that_do_not_grow(monkeypatch):
+    monkeypatch.delitem(PRICES, "m6i.large")
+    found = sums()
+    assert found["month"] is None
+    assert found["shows"]["quiz"] == show_calendar.upcoming(topology(), NOW, 7)[0][0]["cost"] == SHOW
+    text = "\n".join(estimate(topology(), {}, NOW).text_lines())
+    assert f"show quiz: at least {SHOW:.2f} more (for 2.5 h; " in text
+
+
 def test_spot_members_and_other_families_have_their_own_quotas():
     assert sums("min: 2", "min: 2, spot_share: 0.5")["vcpus"] == {
         "on-demand": {"peak": 2 * (2 + 2 + 2), "most": 2 * (2 + 5 + 2)},

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
@@ -118,8 +119,11 @@ class Costs:
         for show in self.shows:
             groups = ", ".join(f"{count} in group {name}" for name, count in show.members.items()) or "no group grows"
             hosts = sums["shows"][show.name]
-            rate = f"{self._hourly(show.bill)} instead of {self._hourly(self.idle)} for {show.hours:.3g} h"
-            yield f"  show {show.name}: {money(hosts)} more ({rate}; {groups})"
+            more = "unknown" if hosts is None else f"{money(hosts)} more"
+            rate = f"for {show.hours:.3g} h"
+            if sums["idle_per_hour"] is not None:
+                rate = f"{self._hourly(show.bill)} instead of {self._hourly(self.idle)} {rate}"
+            yield f"  show {show.name}: {more} ({rate}; {groups})"
             if reserved := sums["reservations"].get(show.name):
                 yield (
                     f"    with the balancer's reservation: {money(hosts, reserved['cost'])} "
@@ -149,13 +153,22 @@ class Costs:
 
 def sum_up(periods: Periods, region: str, digits: int = 2) -> float | None:
     """US dollars for the items whose prices are known. None if that of an instance type, or every one, is unknown."""
-    bills = {bill for _, bill in periods}  # a month has hundreds of periods, but few different bills
-    if cost({size for bill in bills for size in bill.sizes}, region).unknown:
+    if cost(_list_paid_sizes(periods), region).unknown:
         return None
+    bills = {bill for _, bill in periods}  # a month has hundreds of periods, but few different bills
     hourly = {bill: bill.cost(region) for bill in bills}
     dollars = sum(hours * hourly[bill].per_hour for hours, bill in periods)
     is_unknown = not dollars and any(each.unknown for each in hourly.values())
     return None if is_unknown else round(dollars, digits)
+
+
+def _list_paid_sizes(periods: Periods) -> list[str]:
+    """The instance types that a sum pays for. Negative hours can cancel one, such as a store that does not grow."""
+    paid_hours = defaultdict[str, float](float)
+    for hours, bill in periods:
+        for size, count in Counter(bill.sizes).items():
+            paid_hours[size] += hours * count
+    return [size for size, hours in paid_hours.items() if round(hours, 6)]
 
 
 def above_idle(periods: Periods, idle: Bill, region: str) -> float | None:
