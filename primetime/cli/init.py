@@ -68,7 +68,9 @@ def _require_project(arguments: argparse.Namespace, needs_project: bool) -> None
         raise UsageError(
             "--role and --ci add to an existing project", hint="create the project first, and run this in it"
         )
-    if describes_new_project or not (needs_project or arguments.ec2 or arguments.schema or _chosen_parts(arguments)):
+    if arguments.demo:
+        raise UsageError("--demo needs a new project", f"name its folder: {program.command('init', 'NAME', '--demo')}")
+    if not (needs_project or arguments.ec2 or arguments.schema or _chosen_parts(arguments)):
         raise UsageError(
             "init needs the name of a new folder, --role or --ci", f"see {program.command('init', '--help')}"
         )

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import re
+import sys
+
 from primetime.core.paths import page
+
+_UNKNOWN_ARGUMENT = re.compile(r"(\w+)[\w.]*\(\) got an unexpected keyword argument")
 
 
 def hint_for_missing_name(error: BaseException) -> str:
@@ -12,6 +17,16 @@ def hint_for_missing_name(error: BaseException) -> str:
         owner = error.name or ""
     elif isinstance(error, AttributeError):
         owner = type(error.obj).__module__
+    elif isinstance(error, TypeError) and (called := _UNKNOWN_ARGUMENT.match(str(error))):
+        owner = _find_module(called[1])
     if not owner.startswith("primetime."):
         return ""
     return f"{page('api.md')} has the names for projects, and {page('upgrade.md')} those that have changed"
+
+
+def _find_module(name: str) -> str:
+    """The loaded module of primetime that defines a class or function of this name, or an empty string."""
+    for path, module in sys.modules.copy().items():
+        if path.startswith("primetime.") and getattr(vars(module).get(name), "__module__", "") == path:
+            return path
+    return ""

@@ -61,8 +61,8 @@ def comma(text: str, key: yaml.Node) -> str:
     if not before or not line.endswith(","):
         return ""
     whole, part = before[1], str(key.value)
-    if len(part) == 3:
-        return f"a comma ends a value here: write {whole}{part}, or {whole}.{part}"
+    if len(part) == 3 and whole != "0":  # with a point, these digits would be refused as ambiguous
+        return f"a comma ends a value here: write {whole}{part}"
     return f"a comma ends a value here: write {whole}.{part}"
 
 

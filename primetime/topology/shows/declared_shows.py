@@ -274,6 +274,8 @@ def _problem(key: str, value: Any, written: str) -> Problem | None:
         if key == "start" and _ZONED.match(str(value)):
             hint = "write the local time without a zone"
             return Problem(f" is {kind(value)}: the zone belongs in time_zone: {hint}: {key}", _SHOW_EXAMPLES[key])
+        if key == "time_zone" and (guess := time_zones.suggest(str(value))):
+            return Problem(f" is {kind(value)}, which is unknown", guess)
         return instead
     return None
 

@@ -7,6 +7,7 @@ from functools import cache
 from importlib.resources import files
 
 from primetime.core.errors import Problem
+from primetime.core.suggestions import suggestion
 
 # People use these abbreviations all year. The database lacks them, or has them without summer time.
 _MEANT = {
@@ -30,6 +31,11 @@ def explain_misleading(name: str) -> Problem | None:
         fault = "counts its hours to the west, and " if spelled(name).startswith("Etc/") else ""
         return Problem(f"{fault}does not follow summer time", "write the zone of a city, such as Europe/Berlin")
     return None
+
+
+def suggest(name: str) -> str:
+    """`did you mean NAME?` for a misspelt name. It is empty for another city, whose clocks may differ."""
+    return suggestion(name, _names().values(), min_similarity=0.9)
 
 
 def spelled(name: str) -> str:

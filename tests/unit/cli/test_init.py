@@ -76,6 +76,13 @@ def test_the_sales_demo_has_its_hosts_and_a_vagrantfile(tmp_path: Path) -> None:
     assert (folder / "Vagrantfile").is_file()
 
 
+def test_the_sales_demo_asks_for_a_folder() -> None:
+    parser = ArgumentParser()
+    init.add(parser)
+    with pytest.raises(UsageError, match="init NAME --demo"):
+        init.run(parser.parse_args(["--demo"]), Console())
+
+
 @pytest.mark.parametrize(
     ("option", "file"),
     [("--drills", "drills/burst.feature"), ("--pyinfra", "inventory.py"), ("--vagrant", "Vagrantfile")],

@@ -93,10 +93,11 @@ def test_an_import_from_the_role_s_own_folder_gets_its_correction(project):
         "from primetime.machines.processes.setup import NodeSetup",
         "from primetime.rolespec import NoSuchName",
         "from primetime.topology import load; load('demo').is_strict",
+        "from primetime import rolespec; rolespec.Endpoint('http', 80, strict_users=())",
     ],
 )
 def test_a_name_that_primetime_lacks_leads_to_the_upgrade_steps(project, code):
-    with pytest.raises((ImportError, AttributeError)) as raised:
+    with pytest.raises((ImportError, AttributeError, TypeError)) as raised:
         exec(compile(code, project.folder / "roles/trial/deploy.py", "exec"))
     assert "help upgrade.md" in mistakes.describe(raised.value)
 

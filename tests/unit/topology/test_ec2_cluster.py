@@ -49,6 +49,11 @@ from tests.support.aws.valid_topology import GOOD
             "9:56: time_zone of show quiz is 'Europe/Bonn': write for example time_zone: Europe/Berlin",
         ),
         (
+            "Europe/Berlin",
+            "Europe/Stokholm",
+            "9:56: time_zone of show quiz is 'Europe/Stokholm', which is unknown: did you mean Europe/Stockholm?",
+        ),
+        (
             '"2026-11-28 20:35"',
             '"2026-11-31 20:35"',
             "9:25: start of show quiz is '2026-11-31 20:35': write for example start: \"2026-11-28 20:35\"",

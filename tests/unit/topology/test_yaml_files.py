@@ -71,7 +71,8 @@ def edited(old: str, new: str) -> str:
             'count: "1"',
             "count of group cache is '1', which is text because of its quotes: write a whole number",
         ),
-        ("128", "1,024", "a comma ends a value here: write 1024, or 1.024"),
+        ("128", "1,024", "a comma ends a value here: write 1024"),
+        ("0.5", "0,125", "a comma ends a value here: write 0.125"),
         (
             "start: ",
             "start:\u00a0",
