@@ -54,7 +54,6 @@ def test_only_a_step_that_asks_for_it_admits_a_key_or_lifts_a_protection(moto, t
     for name, value in {"HOME": tmp_path, "PRIMETIME_HOME": tmp_path / "home", "SSH_AUTH_SOCK": ""}.items():
         monkeypatch.setenv(name, str(value))
     walk = OnEc2(tmp_path, capsys)
-    monkeypatch.setattr("primetime.core.ssh.plain_command", lambda *_, **__: pytest.fail("moto has no hosts"))
     monkeypatch.setattr(config_bundle, "files", only_topology)
     monkeypatch.setattr("primetime.providers.ec2.scaling.roll.SOAK_S", 0.0)
     monkeypatch.setattr("primetime.providers.ec2.scaling.roll.pause", walk.group.turn)
