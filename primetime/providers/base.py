@@ -107,7 +107,7 @@ class DeletionPlan(Result):
 class Deleted(Result):
     """`left` names everything that should be gone, but still exists."""
 
-    left: Sequence[str] = ()
+    left: Sequence[str] = field(default_factory=list)
 
 
 @dataclass(frozen=True, kw_only=True)
