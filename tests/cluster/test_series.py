@@ -139,8 +139,9 @@ def test_dropped_tables_return_from_a_snapshot_without_a_viewer_who_was_forgotte
         admin.drop_table(*gateway, table)
 
     assert cli.run("snapshot", "restore", daily["name"], check=False).returncode == 2
-    assert cli.run("snapshot", "restore", "unknown", "--yes", check=False).returncode == 2
-    cli.run("snapshot", "restore", daily["name"], "--yes")
+    assert "is on air" in cli.run("snapshot", "restore", daily["name"], "--yes", check=False).stderr
+    assert cli.run("snapshot", "restore", "unknown", "--yes", "--during-show", check=False).returncode == 2
+    cli.run("snapshot", "restore", daily["name"], "--yes", "--during-show")
     assert cli.run("events", ON_AIR).stdout == events
     taken = cli.json("snapshot", "take")["name"]
     assert [each["name"] for each in cli.json("snapshot", "list")["snapshots"]] == [daily["name"], taken]
