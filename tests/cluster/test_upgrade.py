@@ -33,7 +33,7 @@ def before() -> str:
 
 
 @pytest.mark.needs("history")
-@pytest.mark.parametrize("version", ["recent", pytest.param(LAST_RELEASE, marks=pytest.mark.gate)])
+@pytest.mark.parametrize("version", ["recent", LAST_RELEASE])
 def test_an_upgrade_while_phones_send_loses_nothing_and_leaves_no_changes(tmp_path: Path, version: str) -> None:
     """The topology stays that of the earlier revision's demo, which this revision must still accept."""
     revision = RELEASES.get(version) or before()

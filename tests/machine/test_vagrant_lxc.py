@@ -201,7 +201,6 @@ def test_a_machine_from_a_box_with_roles_has_them_installed_but_not_started(
             shutil.rmtree(vagrants_own_home() / "boxes" / f"primetime-VAGRANTSLASH-{box.stem}", ignore_errors=True)
 
 
-@pytest.mark.gate
 def test_both_tools_take_turns_on_one_cluster(tmp_path: Path) -> None:
     name, unit = f"test-vagrant-turns-{os.getpid()}", "/etc/systemd/system/primetime-redis.service"
     text = TOPOLOGY.replace(NAME, name) + "  keep: {roles: [base], count: 1, memory_mb: 128}\n"

@@ -59,7 +59,6 @@ def settled_resources(declared):
 
 
 @pytest.mark.long
-@pytest.mark.gate
 def test_the_web_group_has_its_listeners_and_records_until_down(account, aliases):
     found, listeners = settled_resources(declared := account.up(text()))
     assert listeners == {80: 8100, 8100: 8100, 443: 8144, 8143: 8144}

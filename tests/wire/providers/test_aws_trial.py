@@ -94,8 +94,15 @@ def test_a_quota_below_the_peak_is_refused(services, account):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("ending", "code"), [("error", 3), ("SIGINT", 130), ("SIGTERM", 130), ("SIGHUP", 130)])
-@pytest.mark.gate
+@pytest.mark.parametrize(
+    ("ending", "code"),
+    [
+        pytest.param("error", 3, marks=pytest.mark.gate),
+        pytest.param("SIGINT", 130, marks=pytest.mark.gate),
+        ("SIGTERM", 130),
+        ("SIGHUP", 130),
+    ],
+)
 def test_any_ending_leaves_only_a_report_without_private_data(services, account, tmp_path, ending, code):
     throttled = iter(["throttled"])
     account.proxy.faults = lambda action: next(throttled, None) if action == "CreateSubnet" else None

@@ -101,7 +101,6 @@ def with_image(account: StrictAccount, topology: Topology) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.gate
 def test_tags_are_set_at_creation_then_changed_and_removed(account: StrictAccount, moto: Moto) -> None:
     topology = account.declare(tagged(WITH_WORKERS, FIRST))
     services = account.as_user(OPERATOR)

@@ -16,7 +16,6 @@ NEED_HOSTS = ("converge", "verify", "rehearse", "ledger", "show report", "backup
 
 
 @pytest.mark.long
-@pytest.mark.gate
 def test_the_page_leads_to_a_first_show(moto: Moto, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     price = {"priceDimensions": {"a": {"pricePerUnit": {"USD": "0.1"}}}}
     product = json.dumps({"product": {"attributes": {}}, "terms": {"OnDemand": {"a": price}}})
