@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import atexit
 import hashlib
+import io
 import math
 import os
 import re
@@ -121,7 +122,8 @@ class _Owner:
         usual = tempfile.gettempdir()  # `-L` and ControlPath interpret some characters
         is_usable = len(os.fsencode(usual)) <= MAX_TEMP_BYTES and re.fullmatch(r"[\w/.-]+", usual)
         self.folder = Path(tempfile.mkdtemp(prefix="primetime-", dir=usual if is_usable else "/tmp"))
-        self._their_end, self._own_end = os.pipe()
+        self._their_end, own_end = os.pipe()
+        self._own_end = io.FileIO(own_end, "w")  # gevent's os.close would close it only after the wait for the cleaner
         self._cleaner = self.start_shell([_HOLD_FOLDER, str(self.folder)], Path(os.devnull))
         atexit.register(self._close)
 
@@ -137,7 +139,7 @@ class _Owner:
             )
 
     def _close(self) -> None:
-        os.close(self._own_end)
+        self._own_end.close()
         with suppress(subprocess.TimeoutExpired):
             self._cleaner.wait(END_S)
 
