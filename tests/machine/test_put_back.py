@@ -5,6 +5,7 @@ The tests share their hosts. Each one takes its mistake back.
 
 import http.client
 import json
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -19,7 +20,7 @@ from tests.support import counter_role
 from tests.support.docs.shown_output import assert_shown
 from tests.support.projects import Project
 from tests.support.servers.collector_server import event
-from tests.support.waiting import CLUSTER_S, wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.long
 
@@ -191,12 +192,16 @@ def test_one_zookeeper_starts_again_and_the_others_stay_untouched(project):
     assert after == before
 
 
-def test_both_collectors_start_again_without_a_port_that_they_cannot_have(project, acknowledged):
+def test_a_collector_starts_again_without_a_port_that_it_cannot_have_and_the_next_stays_untouched(
+    project, acknowledged
+):
     wait_for(lambda: all(acknowledged.values()), "both collectors acknowledge events")
     with edited(project, "templates/collector/nginx.conf.j2", "    server {", "    server {\n        listen 22;"):
         failures = fail_to_converge(project)
-    assert failures.keys() == {"edge-1", "edge-2"}
-    assert all("bind() to 0.0.0.0:22 failed" in error and PUT_BACK in error for error in failures.values())
+    assert failures.keys() == {"edge-1"}
+    assert "bind() to 0.0.0.0:22 failed" in failures["edge-1"]
+    assert PUT_BACK in failures["edge-1"]
+    assert "Not restarted, and with the earlier files again: edge-2" in failures["edge-1"]
     counts = {address: len(ids) for address, ids in acknowledged.items()}
     wait_for(lambda: all(len(acknowledged[each]) > counts[each] for each in EDGES), "both acknowledge events again")
 
@@ -251,7 +256,7 @@ def test_a_slow_start_is_no_failure(project):
 
 def test_plain_pyinfra_puts_files_back_too(project):
     project.write("inventory.py", "from primetime.inventory import pyinfra_groups\nglobals().update(pyinfra_groups())")
-    command = f"cd {REPO} && python -m pyinfra -y {project.folder}/inventory.py deploy.py --limit box-1"
+    command = f"cd {REPO} && {sys.executable} -m pyinfra -y {project.folder}/inventory.py deploy.py --limit box-1"
     with declaring(project, MISSING_LIBRARY):
         done = project.shell(command, 1, PRIMETIME_PROJECT=str(project.folder), PYTHONPATH=str(REPO))
     assert PUT_BACK in done.stderr
@@ -279,4 +284,4 @@ def test_every_acknowledged_id_is_stored(project, acknowledged):
     def all_are_stored():
         return wanted <= set(on(project, "box-1", "primetime-psql -Atc 'SELECT id FROM events'").split())
 
-    wait_for(all_are_stored, "all acknowledged ids are in the warehouse", CLUSTER_S)
+    wait_for(all_are_stored, "all acknowledged ids are in the warehouse", CLUSTER_S, LostEvent)
