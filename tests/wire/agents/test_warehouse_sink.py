@@ -19,7 +19,7 @@ from tests.support import client_reports
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, login, resume, ship_events, write_all_kinds
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, ShipperKilled, Writer, event, record
-from tests.support.waiting import TIMEOUT_S, stretch
+from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
 
 @pytest.fixture(scope="module")
@@ -174,6 +174,30 @@ def test_lanes_that_meet_in_a_new_show_store_each_event_once(tmp_path: Path, ser
     with ThreadPoolExecutor() as lanes:
         list(lanes.map(run, range(2)))
     assert len(ids(server)["events"]) == 600
+
+
+PAUSE_AFTER_FAILURE = """
+ALTER FUNCTION lane.add RENAME TO real_add;
+CREATE FUNCTION lane.add(lines text[]) RETURNS integer LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN lane.real_add(lines);
+EXCEPTION WHEN check_violation THEN
+    PERFORM pg_advisory_xact_lock(1);
+    RAISE;
+END $$
+"""
+
+
+def test_a_show_s_first_event_is_stored_although_another_lane_has_just_opened_the_show(server: PostgresServer) -> None:
+    waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+    with ThreadPoolExecutor(1) as pool, server.connect() as lane, lane.transaction(force_rollback=True):
+        lane.execute(PAUSE_AFTER_FAILURE)
+        with server.connect() as other:
+            other.execute("SELECT pg_advisory_lock(1)")
+            taking = pool.submit(lane.execute, "SELECT * FROM lane.take(%s, %s)", [SOURCE, event(1).decode()])
+            wait_for(lambda: other.execute(waiting).fetchone() == (1,), "the lane has found no place for the event")
+            other.execute("SELECT lane.open_show(%s)", [SHOW])
+        assert taking.result().fetchone() == (1, None, None)
 
 
 def test_events_of_a_dropped_show_are_not_stored_again(tmp_path: Path, server: PostgresServer) -> None:

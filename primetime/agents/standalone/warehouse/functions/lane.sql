@@ -215,10 +215,10 @@ BEGIN
         SELECT show_id INTO name FROM lane.parsed(lines) WHERE show_id NOT IN (SELECT show_id FROM shows);
         IF name IS NOT NULL THEN
             PERFORM lane.open_show(name);
-            stored := lane.add(lines);
-            refused := NULL;
-            reasons := NULL;
         END IF;
+        stored := lane.add(lines); -- also for a known show, because another lane may just have opened it
+        refused := NULL;
+        reasons := NULL;
     EXCEPTION WHEN data_exception OR integrity_constraint_violation OR program_limit_exceeded THEN
         NULL; -- it is not, and stays refused
     END;
