@@ -192,9 +192,7 @@ def test_one_zookeeper_starts_again_and_the_others_stay_untouched(project):
     assert after == before
 
 
-def test_a_collector_starts_again_without_a_port_that_it_cannot_have_and_the_next_stays_untouched(
-    project, acknowledged
-):
+def test_a_collector_starts_again_without_a_taken_port_and_the_next_one_stays_untouched(project, acknowledged):
     wait_for(lambda: all(acknowledged.values()), "both collectors acknowledge events")
     with edited(project, "templates/collector/nginx.conf.j2", "    server {", "    server {\n        listen 22;"):
         failures = fail_to_converge(project)
