@@ -162,8 +162,9 @@ def _print_conditions(poll: Poll, zone: tzinfo | None, console: Console) -> None
     if poll.spec.votes_per_viewer > 1:
         console.print(f"each viewer has {poll.spec.votes_per_viewer} votes")
     for mark, from_ms, to_ms, by, given_ms in poll.corrections:
-        is_moved = from_ms and from_ms != to_ms
-        shift = f", {format_shift(from_ms, to_ms)} than {format_time(from_ms, zone)}" if is_moved else ""
+        shift = ""
+        if from_ms and from_ms != to_ms:
+            shift = f", {format_shift(from_ms, to_ms)} than {format_time(from_ms, zone)}"
         console.print(f"set by {by} at {format_time(given_ms, zone)}: {mark} {format_time(to_ms, zone)}{shift}")
     if poll.is_authenticated is False:
         console.print("voters are not authenticated: that needs collector_tokens: required, or marked")
