@@ -149,9 +149,12 @@ def demo(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
     path.write_text((REPO / "inventories" / "demo.yml").read_text().replace("name: demo", "name: test-demo"))
     cli = Cli(path)
     try:
-        yield Demo(path, result=cli.json("demo", "--no-stage"))
-    finally:
-        assert cli.json("down", "--yes")["left"] == []
+        result = cli.json("demo", "--no-stage")
+    except BaseException:
+        cli.run("down", "--yes", "--purge")  # an unfinished store cannot be asked, and a refusal would hide Ctrl-C
+        raise
+    yield Demo(path, result=result)
+    assert cli.json("down", "--yes")["left"] == []
 
 
 @pytest.fixture(scope="session")
