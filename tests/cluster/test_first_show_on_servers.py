@@ -1,7 +1,7 @@
 """The topology of docs/hosts/servers-production.md, from `init` to its removal, as a team would run it.
 
 The tests type the commands of the manual and of primetime's messages, and depend on their order. Instead of waiting,
-they move the show's start and start the timers' jobs. The steps of the gate must pass with and without the others.
+they move the show's start and start the timers' jobs.
 """
 
 import gzip
@@ -102,7 +102,6 @@ def run_job(team: Team, node: str, job: str) -> str:
     return team.console(node, f"systemctl start primetime-{job} || failed=1; {log}; exit ${{failed:-0}}")
 
 
-@pytest.mark.gate
 def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
     team.first.run(f"primetime init {PROJECT}", f"git init --quiet {PROJECT}")
     with editing(team.first) as topology:
@@ -111,13 +110,11 @@ def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
     assert "still lacks" not in team.first.run(DOCTOR, PLAN)
 
 
-@pytest.mark.gate
 def test_the_commands_of_the_page_create_the_cluster(team: Team) -> None:
     team.type_with_secrets(team.first, [BUCKET_KEYS, LOG_KEYS, *APPLY])
     shutil.copy(team.first.home / ".primetime" / "backup-keys" / NAME, team.centre.folder / "backup.key")
 
 
-@pytest.mark.gate
 def test_a_host_takes_the_first_backup_with_the_keys_of_the_topology(team: Team) -> None:
     run_job(team, "master-2", "backup")
     assert team.first.json("primetime backup list")["backups"]
@@ -136,7 +133,6 @@ def test_a_log_file_of_a_collector_reaches_the_archive(team: Team) -> None:
     assert [entry["MESSAGE"] for entry in map(json.loads, lines.splitlines()) if "PRIMETIME_FILE" in entry] == [record]
 
 
-@pytest.mark.gate
 def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     *checks, ready = own_commands(PAGE, "show ready")
     for line in checks:
@@ -168,7 +164,6 @@ def test_it_is_no_go_while_the_public_port_is_closed(team: Team) -> None:
     assert SITE in failed["burst"] and set(failed) <= {"burst", "certificate", "name", "origins"}
 
 
-@pytest.mark.gate
 def test_a_second_operator_needs_only_a_clone_and_a_listed_key(team: Team) -> None:
     assert not can_log_in(team.second, STOPPED)
     with editing(team.first) as topology:
@@ -197,7 +192,6 @@ def test_the_message_and_the_manual_end_an_incident_on_air(team: Team, incident:
         handle(site, incident)
 
 
-@pytest.mark.gate
 def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
     team.second.run(OPEN)
     team.vote(60)
@@ -207,7 +201,6 @@ def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
     team.second.run("primetime backup")
 
 
-@pytest.mark.gate
 def test_the_runbook_of_the_alert_brings_the_host_back(team: Team) -> None:
     def is_paged() -> bool:
         return any(STOPPED in text for text in team.centre.channels.texts("pagerduty", "runbooks/TargetDown.md"))
@@ -231,7 +224,6 @@ def test_the_runbook_of_the_alert_brings_the_host_back(team: Team) -> None:
     team.second.run(status)
 
 
-@pytest.mark.gate
 def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up(team: Team) -> None:
     wait_until_stored(team)
     team.centre.cut_power(ADDRESSES[ABANDONED])
@@ -253,7 +245,6 @@ def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up
     assert recount.splitlines()[-2:] == [f"{choice}|{votes}" for choice, votes in counted.most_common()]
 
 
-@pytest.mark.gate
 def test_the_advised_command_abandons_the_collector_with_the_protection_on(team: Team) -> None:
     refusal = team.second.run("primetime converge --during-show", code=3)
     [advised] = re.findall(r"primetime down .*--purge[ a-z-]*$", refusal, re.MULTILINE)
@@ -346,7 +337,6 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
     wait_until_exact(team)
 
 
-@pytest.mark.gate
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
     team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
     is_revoked = not can_log_in(team.first, STOPPED)  # by a step outside the gate
@@ -363,7 +353,6 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
     assert hosts_that_admit(team.second) == (REMAINING if is_revoked else [])  # an added key stays if it is the last
 
 
-@pytest.mark.gate
 def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:
     """The new cluster has three of the purged servers."""
     laptop, safe = workstation(team.centre.folder / "third"), team.centre.folder

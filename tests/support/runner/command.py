@@ -8,7 +8,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext
 from pathlib import Path
 
@@ -41,7 +41,6 @@ from tests.support.runner.selection import (
     selected_shards,
     selects_slow_tests,
 )
-from tests.support.suite import sharing
 
 LINTERS = (
     ("ruff", ["ruff", "check", "-q", "."]),
@@ -216,20 +215,18 @@ def _run_lanes(arguments: argparse.Namespace, options: list[str], wanted: Sequen
     if not (lanes := _lanes(wanted)):
         return {}
     with tempfile.TemporaryDirectory(prefix="primetime-test-") as claims, ThreadPoolExecutor(len(lanes)) as beside:
-        running: dict[str, Future[subprocess.CompletedProcess[str]]] = {}
+        running = {}
+        for place, (name, groups) in enumerate(lanes.items()):
+            words = [*options, *_report(arguments, name), *(str(group_folder(group)) for group in groups)]
+            within: tuple[str, ...] = ()
+            if groups[0] in LOCAL:
+                # The tests of a file share servers. They often wait, so there are more processes than cores.
+                words += ["-n", str(min(8, (os.cpu_count() or 1) + 2)), "--dist=loadfile", "--no-loadscope-reorder"]
+                within = (*(LESS_URGENT if place else ()), *_isolation())
+            else:
+                words += [f"--claims={claims}", *(["--hidden"] if place else [])]
+            running[name] = beside.submit(_pytest, words, within, subprocess.PIPE if place else None)
         try:
-            for place, (name, groups) in enumerate(lanes.items()):
-                words = [*options, *_report(arguments, name), *(str(group_folder(group)) for group in groups)]
-                within: tuple[str, ...] = ()
-                if groups[0] in LOCAL:
-                    if arguments.release:
-                        _wait_for_first_series(Path(claims), list(running.values()))
-                    # The tests of a file share servers. They often wait, so there are more processes than cores.
-                    words += ["-n", str(min(8, (os.cpu_count() or 1) + 2)), "--dist=loadfile", "--no-loadscope-reorder"]
-                    within = (*(LESS_URGENT if place else ()), *_isolation())
-                else:
-                    words += [f"--claims={claims}", *(["--hidden"] if place else [])]
-                running[name] = beside.submit(_pytest, words, within, subprocess.PIPE if place else None)
             for name, groups in list(lanes.items())[1:]:
                 if groups[0] in LOCAL:
                     suite_hosts.prefer_hosts_until(running[name])
@@ -241,13 +238,6 @@ def _run_lanes(arguments: argparse.Namespace, options: list[str], wanted: Sequen
             for pytest in running.values():
                 print(pytest.result().stdout or "", end="", flush=True)
     return {name: pytest.result().returncode for name, pytest in running.items()}
-
-
-def _wait_for_first_series(claims: Path, on_hosts: Sequence[Future[subprocess.CompletedProcess[str]]]) -> None:
-    """The gate begins with its two largest clusters. Beside further servers, their services would time out."""
-    for place, lane in enumerate(on_hosts):
-        while not (lane.done() or sharing.mark_of_first_series(claims, is_hidden=bool(place)).exists()):
-            time.sleep(1)
 
 
 def _run_single_lane(words: list[str]) -> int:

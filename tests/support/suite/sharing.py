@@ -50,11 +50,6 @@ def run_series(session: pytest.Session, items: list[pytest.Item]) -> None:
             raise session.Interrupted(reason)
 
 
-def mark_of_first_series(claims: Path, is_hidden: bool) -> Path:
-    """The file that a process creates when it has ended its first series."""
-    return claims / f"first series of the {'hidden' if is_hidden else 'shown'} process"
-
-
 class Sharer:
     """`claims` is a folder that all processes share. It gets an entry for each series that one has taken.
 
@@ -76,7 +71,6 @@ class Sharer:
         for name in queue[self.is_hidden :]:
             if self._take(name):
                 run_series(session, found[name])
-                mark_of_first_series(self.claims, self.is_hidden).touch()
         return True
 
     def _take(self, name: str) -> bool:

@@ -4,8 +4,6 @@ import os
 import shutil
 import subprocess
 import sys
-import threading
-from pathlib import Path
 
 import pytest
 
@@ -301,33 +299,9 @@ def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run,
         return subprocess.check_output(words, cwd=suite.REPO, text=True).replace(".", "").split()
 
     assert printed("--hidden") == ["a", "d"]
-    assert [sharing.mark_of_first_series(claims, is_hidden).exists() for is_hidden in (False, True)] == [False, True]
     next(claims.glob("*test_d.py")).unlink()
     assert printed() == ["up", "b", "c", "down", "d"]
     assert printed() == []
-
-
-def test_the_gate_starts_its_servers_after_both_first_series_on_hosts(monkeypatch):
-    order = []
-    has_begun = threading.Event()
-
-    def lane(words, *_):
-        claims = [Path(word.partition("=")[2]) for word in words if word.startswith("--claims=")]
-        if not claims:
-            order.append("servers")
-            has_begun.set()
-        else:
-            is_hidden = "--hidden" in words
-            has_begun.wait(2 if is_hidden else 0.5)
-            order.append("first series")
-            sharing.mark_of_first_series(claims[0], is_hidden).touch()
-            assert has_begun.wait(120)
-        return subprocess.CompletedProcess(words, 0, "")
-
-    monkeypatch.setattr(suite, "_pytest", lane)
-    monkeypatch.setattr(suite.suite_hosts, "prefer_hosts_until", lambda _: None)
-    suite._run_lanes(parse("--release"), [], ["cluster", "wire"])
-    assert order == ["first series", "first series", "servers"]
 
 
 def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path):
