@@ -145,7 +145,21 @@ def _choose_seed(arguments: argparse.Namespace, unfinished: Path | None) -> str:
 
 
 def _run_tests(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
-    return _run_selection(arguments, options) or _run_lanes(arguments, options, selected_groups(arguments))
+    if codes := _run_selection(arguments, options):
+        return codes
+    for groups in _list_turns(arguments):
+        codes |= _run_lanes(arguments, options, groups)
+    return codes
+
+
+def _list_turns(arguments: argparse.Namespace) -> list[list[str]]:
+    """The groups that run together. Beside hosts, other servers can wait seconds for a core, and fail the gate."""
+    groups = selected_groups(arguments)
+    if not arguments.release:
+        return [groups]
+    local = [group for group in groups if group in LOCAL]
+    on_hosts = [group for group in groups if group not in LOCAL]
+    return [local, on_hosts]
 
 
 def _run_gate(arguments: argparse.Namespace, options: list[str], record: Path, console: Console) -> int:

@@ -30,8 +30,8 @@ def test_the_steps_before_a_merge_fit_their_minutes_one_after_the_other():
     assert sum(minutes("quick", "merge")) <= MERGE_MIN
 
 
-def test_the_parts_of_the_gate_fit_their_minutes_beside_each_other():
-    assert max(minutes("gate")) <= GATE_MIN
+def test_the_parts_of_the_gate_fit_their_minutes_one_after_the_other():
+    assert sum(minutes("gate")) <= GATE_MIN
 
 
 def test_each_duration_is_of_an_existing_file():

@@ -304,6 +304,15 @@ def test_processes_share_the_tests_and_remove_a_cluster_after_its_last_test(run,
     assert printed() == []
 
 
+@pytest.mark.parametrize(("tier", "turns"), [("--release", [["wire"], ["cluster"]]), ("--all", [["wire", "cluster"]])])
+def test_only_the_gate_keeps_other_servers_apart_from_the_hosts(tier, turns, monkeypatch):
+    ran = []
+    monkeypatch.setattr(suite, "_run_lanes", lambda _, __, groups: ran.append(groups) or {groups[0]: len(ran)})
+    codes = suite._run_tests(parse(f"{tier} --group wire --group cluster"), [])
+    assert ran == turns
+    assert len(codes) == len(turns)
+
+
 def test_a_result_counts_although_another_process_lists_the_test_later(tmp_path):
     for outcome in ("passed", "pending"):
         suite_record.append(tmp_path / "run.jsonl", ["a"], outcome)
