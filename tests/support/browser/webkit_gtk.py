@@ -42,8 +42,10 @@ class WebKit(webdriver.Remote):
         wait_for(resize, f"a page of {width} by {height} pixels")
 
     def get(self, url):
+        """Unlike the other drivers, this one can return before the page's modules have run."""
         super().get(url)
         self.execute_script(COLLECT_ERRORS)
+        wait_for(lambda: self.execute_script("return document.readyState") == "complete", "the page has loaded")
 
     def take_errors(self):
         """WebKit's driver has no console, so errors while the page loads are missed."""
