@@ -88,9 +88,9 @@ def stored_events(project):
     return run(project, f"events {SHOW}").splitlines()
 
 
-def warehouse_rows(project):
+def warehouse_rows(project, table="events"):
     """Id → the other columns."""
-    rows = result(project, "warehouse sql 'SELECT id, show_id, pos_ms, viewer, type, data, received_ms FROM events'")
+    rows = result(project, f"warehouse sql 'SELECT id, show_id, pos_ms, viewer, type, data, received_ms FROM {table}'")
     return {id_: columns for id_, *columns in rows["rows"]}
 
 
@@ -100,14 +100,17 @@ def archived_events(project):
     return [event.decode() for event in dict.fromkeys(map(unwrap, lines))]
 
 
-def wait_until_stored(project, acknowledged):
+def wait_until_stored(project, acknowledged, table="events"):
     """Return all events, once HBase and the warehouse have the acknowledged ones, and no segment is open."""
 
     def ids_in_hbase():
         return {json.loads(line)["id"] for line in stored_events(project)}
 
+    def ids_in_warehouse():
+        return warehouse_rows(project, table).keys()
+
     wait_for(lambda: acknowledged <= ids_in_hbase(), "HBase has every id", CLUSTER_S, LostEvent)
-    wait_for(lambda: acknowledged <= warehouse_rows(project).keys(), "the warehouse has every id", CLUSTER_S, LostEvent)
+    wait_for(lambda: acknowledged <= ids_in_warehouse(), "the warehouse has every id", CLUSTER_S, LostEvent)
     wait_for(lambda: not result(project, "ledger", code=None)["totals"]["open"], "no segment is open", CLUSTER_S)
     return stored_events(project)
 
@@ -124,7 +127,7 @@ def test_the_release_fills_a_cluster_with_a_warehouse_an_archive_and_a_backup(up
     run(then, "converge")
     with phones_sending(acknowledged):
         run(then, f"rehearse --updates {EVENTS} --show {SHOW}")
-    upgrade.old_events = wait_until_stored(then, acknowledged)
+    upgrade.old_events = wait_until_stored(then, acknowledged, "all_events")  # it may put a first event into `odd`
     assert len(upgrade.old_events) >= EVENTS + len(acknowledged)
     run(then, f"audience settle {SHOW}")
     run(then, f"archive {SHOW} --to ../archive")
@@ -142,6 +145,7 @@ def test_the_upgrade_under_traffic_keeps_every_event_and_row(upgrade):
     assert set(upgrade.old_events) < set(upgrade.events)
     rows = warehouse_rows(now)
     assert {id_: rows.get(id_) for id_ in old_rows} == old_rows
+    assert rows.keys() >= {json.loads(line)["id"] for line in upgrade.old_events}
     assert_proved(now)
 
 

@@ -14,7 +14,7 @@ from primetime.agents.shipper.positioned_sink import AppliedBatch
 from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
 from primetime.storage.spool.directory import Spool
-from primetime.storage.warehouse.client import pieces
+from primetime.storage.warehouse.client import pieces, set_aside, with_receipt
 from tests.support import client_reports
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, login, resume, ship_events, write_all_kinds
@@ -198,6 +198,21 @@ def test_a_show_s_first_event_is_stored_although_another_lane_has_just_opened_th
             wait_for(lambda: other.execute(waiting).fetchone() == (1,), "the lane has found no place for the event")
             other.execute("SELECT lane.open_show(%s)", [SHOW])
         assert taking.result().fetchone() == (1, None, None)
+
+
+@pytest.mark.parametrize("receipt", [(10, True), (10, False), (None, None)])
+def test_a_converge_gives_a_row_to_a_first_event_that_an_earlier_release_has_refused(server: PostgresServer, receipt):
+    received_ms, verified = receipt
+    events = [event(1), event(2, more=r',"data":"\u0000"')]
+    lines = [with_receipt(each, received_ms, verified) if received_ms else each for each in events]
+    with server.connect("shipper") as shipper:
+        set_aside(shipper, [line.decode() for line in lines], ['no partition of relation "events" found for row'] * 2)
+    first, second = ids(server)["odd"]
+    for _ in range(2):
+        server.prepare()
+        assert ids(server) == {"events": [first], "odd": [second]}
+    with server.connect() as connection:
+        assert connection.execute("SELECT received_ms, verified FROM events").fetchall() == [receipt]
 
 
 def test_events_of_a_dropped_show_are_not_stored_again(tmp_path: Path, server: PostgresServer) -> None:

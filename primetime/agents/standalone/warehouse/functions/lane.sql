@@ -287,3 +287,20 @@ LANGUAGE sql SECURITY DEFINER SET search_path = public, pg_temp AS $$
     WHERE viewer IS NULL OR NOT EXISTS (SELECT FROM forgotten WHERE hash = lane.viewer_hash(viewer))
     ON CONFLICT DO NOTHING
 $$;
+
+-- Up to version 0.11.0, a show's first event could be refused only because another lane was opening that show.
+DO $$
+DECLARE
+    kept odd;
+    lines text[];
+BEGIN
+    FOR kept IN SELECT * FROM odd WHERE reason LIKE 'no partition of relation%' LOOP
+        lines := ARRAY(
+            SELECT format(E'%s\t%s\t%s', convert_from(kept.event, 'UTF8'), at_ms, kept.verified)
+            FROM unnest(kept.received_ms || kept.resent_ms) AS at_ms
+        );
+        IF (SELECT refused IS NULL FROM lane.sift(lines)) THEN
+            DELETE FROM odd WHERE (show_id, id, digest) = (kept.show_id, kept.id, kept.digest);
+        END IF;
+    END LOOP;
+END $$;
