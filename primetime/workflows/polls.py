@@ -10,8 +10,6 @@ from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
 
-import redis
-
 from primetime.core import notices, urgency
 from primetime.core.confirmation import confirm
 from primetime.core.errors import PrimetimeError, UsageError
@@ -24,7 +22,7 @@ from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.records.applied_polls import find_newer_spec
-from primetime.shows.polls import clocks, cluster_stores, doubts, lifecycle, live_counts, results, times
+from primetime.shows.polls import clocks, cluster_stores, doubts, lifecycle, results, times
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
 from primetime.shows.polls.count_jobs import Readings, count_finally, count_so_far
 from primetime.shows.polls.lifecycle import Order
@@ -36,6 +34,7 @@ from primetime.storage.classify import MAX_POLL
 from primetime.storage.polls import in_hbase, in_warehouse
 from primetime.storage.polls.records import CLOSED, OPENED, Poll, parse_polls
 from primetime.topology.shows import series
+from primetime.workflows import live_counts
 from primetime.workflows.changing import changing
 
 RETRY_S = 0.3
@@ -196,7 +195,7 @@ class PollControl:
                         try:
                             yield before, poll, order
                         finally:  # also if the answer's reader has exited
-                            self._refill(stores, poll, now, again=again)
+                            live_counts.follow_order(self._inventory, stores, poll, now, zone)
                             _upgrade_tables(stores)
                         if action == "close":
                             _warn_of_uncounted(stores, poll)
@@ -229,26 +228,6 @@ class PollControl:
             since = times.format_time(left_out.since_ms, self.zone)
             keep = self._command("open", "--at", times.utc(left_out.since_ms))
             notices.send(f"warning: this opening leaves out {left_out.votes} since {since}: to keep them, run {keep}")
-
-    def _refill(self, stores: Stores, poll: Poll, now: clocks.Clocks, *, again: bool) -> None:
-        if stores.needs_refill and stores.client and REDIS not in stores.failures:
-            if poll.closed:  # the count reads all its votes, which takes a while
-                state = lifecycle.describe(poll, now.now_ms(), self.zone)
-                notices.send(f"poll {poll.name} is {state}; correcting its live counts")
-            try:
-                with closing(
-                    hbase_of(self._inventory, SHORT_TIMEOUT_S if stores.failures else LONG_TIMEOUT_S)
-                ) as hbase:
-                    live_counts.refill(hbase, stores.client, poll, now.now_ms() + clocks.TOLERANCE_MS)
-                stores.needs_refill = False
-            except (PrimetimeError, redis.RedisError) as error:
-                if not again:  # a new round seldom has a vote yet, and a gap pages on air
-                    live_counts.record_gap(stores.client, poll, now.now_ms())
-                cause = error.message if isinstance(error, PrimetimeError) else error
-                repair = self._topology.command("ledger", "reconcile", "--apply")
-                notices.send(
-                    f"warning: live counts may be too low until {repair} ({cause}). The result is not affected"
-                )
 
     def result(
         self,

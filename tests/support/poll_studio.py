@@ -26,6 +26,7 @@ from primetime.shows.ready import polls as ready
 from primetime.storage.spool.directory import Spool
 from primetime.topology import load
 from primetime.workflows import ledger, polls
+from primetime.workflows import live_counts as after_orders
 from tests.support.polls import Shipper, ballot, nonzero
 from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import collector
@@ -98,7 +99,7 @@ class Studio(ExitStack):
         for modules, name, replacement in (
             ((command, ledger, events), "live", self.inventory),
             ((ledger,), "using", lambda inventory, *_: inventory),
-            ((polls, cluster_stores, ready, ledger, events), "hbase_of", lambda *_: self.hbase),
+            ((polls, after_orders, cluster_stores, ready, ledger, events), "hbase_of", lambda *_: self.hbase),
             ((cluster_stores, ready, check), "client_of", self._client),
             ((cluster_stores,), "upgrade_tables", lambda _: None),
             ((count_jobs, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
