@@ -1,4 +1,4 @@
-"""An only copy is never deleted unasked. Commands save what they can, and pass the rest to `confirm`."""
+"""An only copy is never deleted unasked. Commands save what they can, and the guard objects to the rest."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from primetime.core import confirmation, notices
 from primetime.core.errors import Problem, UsageError
+from primetime.core.objections import Level, Objection
 from primetime.core.refusals import DataProtected, Refusal
 from primetime.inventory import protection
 from primetime.topology import Topology
@@ -33,37 +34,24 @@ def is_in_own_bucket(topology: Topology, address: str) -> bool:
     return ec2_names.is_own_bucket(topology.name, address.removeprefix("s3://").partition("/")[0])
 
 
-def confirm(topology: Topology, action: str, copies: Sequence[OnlyCopy], purge: bool) -> None:
-    """Return if the copies may go. Raises DataProtected, OnlyCopyAtRisk, or NotConfirmed after a question."""
-    refusal = find_refusal(topology, action, copies, purge)
-    if isinstance(refusal, OnlyCopyAtRisk) and confirmation.can_ask():
-        confirmation.confirm(refusal.message, refusal.hint, option="--purge")
-    elif refusal:
-        raise refusal
+def objections(topology: Topology, action: str, copies: Sequence[OnlyCopy], purge: bool) -> list[Objection]:
+    """The guard's objections to deleting these copies. Only a terminal can answer in the place of `--purge`."""
+    protected = [copy for copy in copies if copy.is_protected]
+    if protected and protection.is_data_protected(topology):
+        lift = protection.deletion_refusal(topology, action).hint
+        problem = _describe(action, protected, lift)
+        refusal = DataProtected(f"{topology.name} has protect_data, and {problem.message}", problem.hint)
+        return [Objection(Level.REFUSE, refusal)]
+    if not copies or purge or protection.is_exempt(topology):
+        return []
+    level = Level.ASK if confirmation.can_ask() else Level.REFUSE
+    return [Objection(level, OnlyCopyAtRisk(_describe(action, copies, "add --purge to delete it")), "--purge")]
 
 
 def announce(copies: Sequence[OnlyCopy]) -> None:
     """Name the copies that were found too late for a dry run, and that are now given up."""
     for copy in copies:
         notices.send(f"giving up {copy.what}")
-
-
-def warn(topology: Topology, action: str, copies: Sequence[OnlyCopy], purge: bool) -> None:
-    """Tell the reader of a dry run what the real one would refuse."""
-    if refusal := find_refusal(topology, action, copies, purge):
-        notices.send(f"warning: without --dry-run, this is refused: {refusal}")
-
-
-def find_refusal(topology: Topology, action: str, copies: Sequence[OnlyCopy], purge: bool) -> Refusal | None:
-    """The error that a script would get."""
-    protected = [copy for copy in copies if copy.is_protected]
-    if protected and protection.is_data_protected(topology):
-        lift = protection.deletion_refusal(topology, action).hint
-        problem = _describe(action, protected, lift)
-        return DataProtected(f"{topology.name} has protect_data, and {problem.message}", problem.hint)
-    if not copies or purge or protection.is_exempt(topology):
-        return None
-    return OnlyCopyAtRisk(_describe(action, copies, "add --purge to delete it"))
 
 
 def _describe(action: str, copies: Sequence[OnlyCopy], way_around: str) -> Problem:

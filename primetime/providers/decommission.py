@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from primetime.converge.removal.refusals import REPLICATED
-from primetime.core import notices
+from primetime.core import notices, objections
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -34,16 +34,16 @@ HEALTHY_S = 120.0  # HDFS may still copy blocks after an earlier change
 def leave(topology: Topology, names: Sequence[str], progress: Progress, purge: bool = False) -> None:
     """Remove these hosts, declared or not, one after the other.
 
-    Raises UsageError before any change if the cluster needs one of them. For an only copy, see `only_copies.confirm`.
+    UsageError, before any change, if the cluster needs one of them. For an only copy, see `only_copies.objections`.
     """
     existing, lost = _require_removable(topology, _with_undeclared(topology, progress), names)
     copies = _list_only_copies(existing, lost, purge)
-    only_copies.confirm(topology, ACTION, copies, purge)
+    objections.enforce(only_copies.objections(topology, ACTION, copies, purge))
     has_log_store = any(node.name not in names for node in topology.in_group("logs_store"))
 
     def send_logs(inventory: Inventory, node: NodeSpec) -> None:
         unsent = last_lines.send(inventory, [node], progress) if has_log_store else []
-        only_copies.confirm(topology, ACTION, unsent, purge or locator_of(topology).keeps_disks)
+        objections.enforce(only_copies.objections(topology, ACTION, unsent, purge or locator_of(topology).keeps_disks))
         only_copies.announce(unsent)
 
     for node in _named(existing, names):
@@ -56,7 +56,7 @@ def warn_of_refusal(topology: Topology, names: Sequence[str], purge: bool) -> No
     """Tell the reader of a dry run that `leave` would refuse. No host is started for that."""
     try:
         existing, lost = _require_removable(topology, _with_undeclared(topology, None), names)
-        only_copies.warn(topology, ACTION, _list_only_copies(existing, lost, purge), purge)
+        objections.preview(only_copies.objections(topology, ACTION, _list_only_copies(existing, lost, purge), purge))
     except UsageError as refusal:
         notices.send(f"warning: without --dry-run, this is refused: {refusal}")
     except PrimetimeError as error:

@@ -8,10 +8,11 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import cached_property
 
-from primetime.core import first_change
+from primetime.core import first_change, objections
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import DRILL_SHOW
 from primetime.core.interruptions import Interruption
+from primetime.core.objections import Objection
 from primetime.core.progress import SILENT, Progress
 from primetime.core.refusals import is_empty_variable
 from primetime.inventory import protection
@@ -23,8 +24,7 @@ from primetime.providers.base import Provider
 from primetime.providers.local import ownership
 from primetime.workflows import record_update
 from primetime.workflows.commands import FAULT, OTHER_POLICIES, POLICIES
-from primetime.workflows.guards import air, objections, rules
-from primetime.workflows.guards.objections import Objection
+from primetime.workflows.guards import air, rules
 from primetime.workflows.guards.situation import Lag, Situation
 from primetime.workflows.policy import Effect, Overrides
 

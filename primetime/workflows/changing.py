@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from contextvars import ContextVar
 
-from primetime.core import confirmation, interruptions, notices
+from primetime.core import confirmation, interruptions, notices, objections
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.refusals import Refusal
 from primetime.inventory.records import guard_record
@@ -16,7 +16,7 @@ from primetime.topology import Topology, optional_groups
 from primetime.topology.handover import pinned
 from primetime.workflows.change import USUAL, Change, Terms
 from primetime.workflows.commands import FAULT, NEEDS_HOSTS
-from primetime.workflows.guards import objections, rules
+from primetime.workflows.guards import rules
 from primetime.workflows.guards.situation import Situation
 from primetime.workflows.history_entry import recording
 from primetime.workflows.policy import NO_OVERRIDES, Effect, Lock, Overrides, Policy

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from primetime.converge.removal import drains, record
 from primetime.converge.removal.record import SPOOL_ROLES, Record
-from primetime.core import notices
+from primetime.core import notices, objections
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
@@ -52,7 +52,7 @@ def confirm_deletion(
     cluster = _Cluster.survey(provider, options, reporter, names)
     with cluster.refusing_events(not names):
         copies = cluster.list_only_copies(saves=not names)
-        only_copies.confirm(topology, action, copies, options.purge)
+        objections.enforce(only_copies.objections(topology, action, copies, options.purge))
     if options.purge:
         only_copies.announce(copies)
 
@@ -66,7 +66,7 @@ def confirm_reset(provider: Provider, purge: bool, reporter: Reporter) -> None:
     declared = {node.name for node in topology.nodes}
     undeclared = replace(cluster, nodes=[node for node in cluster.nodes if node.name not in declared])
     copies = [*cluster.list_events(saves=False), *undeclared.list_files()]
-    only_copies.confirm(topology, "demo reset", copies, purge)
+    objections.enforce(only_copies.objections(topology, "demo reset", copies, purge))
 
 
 def preview(provider: Provider, action: str, options: DownOptions) -> list[str]:
@@ -76,7 +76,7 @@ def preview(provider: Provider, action: str, options: DownOptions) -> list[str]:
         return []
     copies = _Cluster.survey(provider, options, SILENT).list_only_copies(saves=False)
     if not _can_save(topology):
-        only_copies.warn(topology, action, copies, options.purge)
+        objections.preview(only_copies.objections(topology, action, copies, options.purge))
     elif copies and not options.purge:
         notices.send(f"warning: {action} first saves what it can, and deletes the rest only with --purge")
     return [copy.what for copy in copies]

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from primetime.core import first_change, interruptions, notices
+from primetime.core import first_change, interruptions, notices, objections
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
@@ -175,7 +175,7 @@ class Parking:
         unsent = []
         for group in parking.of_kind(find(self._services, self._topology.name), "group"):
             unsent += member_logs.send_all(self._services, self._topology, group, self._progress)
-        only_copies.confirm(self._topology, "parking", unsent, purge)
+        objections.enforce(only_copies.objections(self._topology, "parking", unsent, purge))
         only_copies.announce(unsent)
 
     def _require_idle(self) -> None:

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from primetime.core import objections
 from primetime.core.error_text import describe
 from primetime.core.errors import PrimetimeError
+from primetime.core.objections import Level
 from primetime.core.refusals import CheckoutBehind
 from primetime.inventory.records import review_wording
 from primetime.inventory.records.cluster_state import state_of
 from primetime.providers.base import Plan, Provider
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.change import Change
-from primetime.workflows.guards import objections
-from primetime.workflows.guards.objections import Level
 from primetime.workflows.policy import Overrides
 
 

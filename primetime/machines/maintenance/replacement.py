@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Protocol
 
 from primetime.converge.removal import drains, record, refusals
-from primetime.core import distributions, notices, ssh
+from primetime.core import distributions, notices, objections, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.paths import page, program_beside
 from primetime.core.progress import Progress
@@ -91,7 +91,7 @@ def replace_all(
         node = choose_next(inventory, remaining)
         copies = machines.prepare(inventory, node, _read_roles(inventory, node))
         copies += last_lines.send(inventory, [node], progress)
-        only_copies.confirm(topology, f"replacing {node.name}", copies, purge)
+        objections.enforce(only_copies.objections(topology, f"replacing {node.name}", copies, purge))
         only_copies.announce(copies)
         before_host()
         machines.write_turn(node, has_begun=True)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from libcloud.common.types import LibcloudError
 
-from primetime.core import first_change
+from primetime.core import first_change, objections
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
@@ -274,7 +274,7 @@ class Ec2Provider(Provider):
         topology = self.topology
         if nodes is not None:
             planned, copies = self._plan_removal(nodes, options.purge)
-            only_copies.warn(topology, ACTION, copies, options.purge)
+            objections.preview(only_copies.objections(topology, ACTION, copies, options.purge))
             return planned
         doomed, _ = up_down.remaining(self.services, topology.name, _dns_names(topology), with_spools=False)
         lines = [f"would delete {thing}" for thing in doomed]

@@ -9,7 +9,7 @@ from functools import partial
 
 from primetime.converge.removal import record, store_ports
 from primetime.converge.removal.record import Record
-from primetime.core import notices, ssh
+from primetime.core import notices, objections, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
@@ -85,7 +85,7 @@ def remove(
 ) -> None:
     """Drain and delete undeclared nodes and groups. Spools stay until their events are stored.
 
-    UsageError, before any change, if the cluster needs a node. For an only copy, see `only_copies.confirm`.
+    UsageError, before any change, if the cluster needs a node. For an only copy, see `only_copies.objections`.
     """
     existing = find(services, topology.name)
     leaving = list_resources(topology, existing, names)
@@ -99,13 +99,13 @@ def remove(
         _require_spare(topology, node, is_recorded=bool(members.hosts))
     lost = _read_data(services, topology, existing, nodes)
     of_members = _send_logs_of_members(services, topology, leaving, progress)
-    only_copies.confirm(topology, ACTION, [*lost.only_copies(purge), *of_members], purge)
+    objections.enforce(only_copies.objections(topology, ACTION, [*lost.only_copies(purge), *of_members], purge))
     only_copies.announce(of_members)
 
     def send_logs(inventory: Inventory, node: NodeSpec) -> None:
         can_send = node.name in lost.records and topology.in_group("logs_store")
         unsent = last_lines.send(inventory, [node], progress) if can_send else []
-        only_copies.confirm(topology, ACTION, unsent, purge)
+        objections.enforce(only_copies.objections(topology, ACTION, unsent, purge))
         only_copies.announce(unsent)
 
     others = [

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import deletion, notices
+from primetime.core import deletion, notices, objections
 from primetime.core.architectures import MACHINES
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
@@ -163,7 +163,7 @@ class ServersProvider(DriverProvider):
         lost = self._lost_servers(servers) if options.purge else []
         if options.purge and protection.is_data_protected(topology):
             unknown = self._list_unknown_data([host for host in servers if host.server not in lost])
-            only_copies.confirm(topology, ACTION, unknown, options.purge)
+            objections.enforce(only_copies.objections(topology, ACTION, unknown, options.purge))
         if lost:
             reporter.print(self._abandon(lost))
             servers = [host for host in servers if host.server not in lost]

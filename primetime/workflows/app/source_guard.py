@@ -7,13 +7,13 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
-from primetime.core import error_text, notices
+from primetime.core import error_text, notices, objections
 from primetime.core.errors import Problem
 from primetime.inventory.records import applied_origins, guard_record
 from primetime.inventory.records.checkout import Checkout, Origin, pack_origins
 from primetime.inventory.records.contents import FILE
 from primetime.workflows.change import Change
-from primetime.workflows.guards import objections, rules
+from primetime.workflows.guards import rules
 from primetime.workflows.guards.situation import Lag
 
 _NAMED_FILES = 5

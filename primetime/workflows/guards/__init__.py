@@ -1,1 +1,1 @@
-"""The guard: `situation` reads, `rules` turn that reading into objections, and `objections` acts on them."""
+"""The guard: `situation` reads, `rules` turn that reading into objections, and `core.objections` acts on them."""

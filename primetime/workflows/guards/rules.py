@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.objections import Level, Objection
 from primetime.core.refusals import CheckoutBehind, EmptySelector, Frozen, Refusal, ShowOnAir
 from primetime.inventory.protection import deletion_refusal
 from primetime.inventory.records.guard_record import DamagedRecord
-from primetime.workflows.guards.objections import Level, Objection
 from primetime.workflows.guards.situation import Lag, Situation
 from primetime.workflows.policy import Effect, Lock
 

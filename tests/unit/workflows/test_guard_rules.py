@@ -6,16 +6,16 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import yaml
 
-from primetime.core import confirmation, notices
+from primetime.core import confirmation, notices, objections
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem
+from primetime.core.objections import Level, Objection
 from primetime.core.refusals import OtherCluster, Unanswered
 from primetime.inventory.records.guard_record import DamagedRecord, GuardRecord
 from primetime.topology import parse
 from primetime.topology.shows.schedule import broadcasts
 from primetime.workflows.commands import POLICIES
-from primetime.workflows.guards import objections, rules
+from primetime.workflows.guards import rules
 from primetime.workflows.guards.air import Air
-from primetime.workflows.guards.objections import Level, Objection
 from primetime.workflows.guards.situation import Lag, Situation
 from primetime.workflows.policy import Overrides
 from tests.support.guarded_cluster import declaration

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from primetime.core import program
+from primetime.core import objections, program
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress
@@ -237,7 +237,7 @@ class Roll:
             self._aws.scaling.ex_set_desired(self._group, self.record.size)
         else:
             unsent = member_logs.send(self._aws, self._topology, self.name, [following.member], self._progress)
-            only_copies.confirm(self._topology, "roll", unsent, purge)
+            objections.enforce(only_copies.objections(self._topology, "roll", unsent, purge))
             only_copies.announce(unsent)
             self._aws.scaling.ex_terminate_member(following.member, shrink=following.move is Move.END)
 
