@@ -11,7 +11,7 @@ timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
                 }
                 stage('all') {
                     timeout(time: 6, unit: 'HOURS') {
-                        sh '.ci/run --all --minutes 240 --junit reports'
+                        sh '.ci/run --release --junit reports'
                     }
                 }
             } finally {

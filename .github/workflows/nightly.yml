@@ -19,7 +19,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0  # the tests of upgrades check out earlier revisions
-      - run: .ci/run --all --minutes 240 --junit reports
+      - run: .ci/run --release --junit reports
       - uses: actions/upload-artifact@v6
         if: always()
         with:

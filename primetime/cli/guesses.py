@@ -98,9 +98,9 @@ _NOT_OFFERED = {
 }
 # options of the last release → their upgrade step
 _REMOVED = {
-    "archive --with-receipts": "every archive now has receipts: remove it, and read each line's event from .event",
-    "rehearse --deadline": "a burst that is slower than --in now always exits 3: remove it, and raise --in if needed",
-    "test --owed": "the release gate is now one run: remove it, and run .ci/run before test --release",
+    "test --all": "every test now runs before a release: run .ci/run and test --release, or test --release -- PATH",
+    "test --resume": "a run is no longer continued: repeat its failed files with test --release -- PATH",
+    "test --minutes": "every test now runs before a release: choose a part with --shard",
 }
 _LIKE_ANSIBLE = ("converge", "verify", "exec")  # the commands that get these answers
 # option → the look of a value that was probably meant for it

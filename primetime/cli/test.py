@@ -1,4 +1,4 @@
-"""`test`: runs a tier of the test suite, or the linter and the type checker."""
+"""`test`: runs a part of the test suite, or the linter and the type checker."""
 
 import argparse
 import importlib
@@ -18,21 +18,22 @@ GROUPS = {
     "cluster": "events through the whole cluster, from collector to HBase",
     "checks": "each check of verify, made to fail on purpose",
     "fault": "events through the whole cluster, with injected faults",
-    "alerts": "injected faults, and the alerts that they fire (--all)",
+    "alerts": "injected faults, and the alerts that they fire (--release)",
     "crash": "demo, interrupted by Ctrl-C or kill -9 at random times",
 }
 # Each test is in one of these: see tests/support/suite/shards.py.
 SHARDS = {
     "quick": "unit tests and the main paths through real servers (plain `test`)",
-    "services": "the other tests without hosts",
+    "services": "more tests without hosts",
     "hosts": "the demo's cluster, some faults, each role on a fresh host (--hosts)",
+    "slow-services": "slow tests without hosts, such as those in browsers",
     "slow-machine": "single hosts, apps and servers",
     "slow-cluster": "slow tests of the whole cluster, and documented commands",
     "slow-checks": "broken checks and alerts",
     "slow-faults": "faults and crashes",
     "ha": "high availability, upgrades and restores",
     "ec2": "simulated EC2",
-    "vms": "QEMU and Vagrant (with --all, only when named)",
+    "vms": "emulated VMs (not in --release)",
 }
 RUNNER = "tests.support.runner.command"  # only a checkout has it
 
@@ -40,16 +41,13 @@ RUNNER = "tests.support.runner.command"  # only a checkout has it
 def add(parser: argparse.ArgumentParser) -> None:
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--hosts", action="store_true", help="test the demo's cluster, faults and each role (needs root)")
-    tier.add_argument("--release", action="store_true", help="run the release gate on a commit that has passed .ci/run")
-    tier.add_argument("--all", action="store_true", help="include slow tests: every fault, every failing check")
+    tier.add_argument(
+        "--release", action="store_true", help="run all tests that .ci/run leaves out, after it has passed"
+    )
     tier.add_argument("--aws", metavar="REGION", help="test an evening in your AWS account, which costs money")
     parser.add_argument("--shard", action="append", choices=SHARDS, help="only this part of the suite (repeatable)")
-    parser.add_argument("--resume", action="store_true", help="continue the last run of these tests, unless it passed")
-    parser.add_argument(
-        "--minutes", type=float, help="with --all: run the files whose last pass is oldest, for this long"
-    )
     parser.add_argument("--time-factor", type=float, metavar="N", help="stretch all time limits (default: measured)")
-    parser.add_argument("--seed", help="draw faults, edits and rows by this (default: new with --all); all: every row")
+    parser.add_argument("--seed", help="draw the random cases by this (default: a new one for slow tests)")
     parser.add_argument("--group", action="append", choices=GROUPS, help="only this folder of tests/ (repeatable)")
     parser.add_argument("--lint", "--checks", action="store_true", help="only run linter, formatter and type checker")
     parser.add_argument("--junit", metavar="FOLDER", help="write a JUnit report of each group to this folder")
@@ -75,9 +73,5 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _require_consistent(arguments: argparse.Namespace) -> None:
-    if arguments.resume and arguments.release:
-        raise UsageError("the release gate is one run, so it cannot be resumed", hint="leave out --resume")
-    if arguments.minutes is not None and not (arguments.all and arguments.minutes > 0):
-        raise UsageError("--minutes needs --all, and a time above 0", hint="write --all --minutes 60")
     if arguments.time_factor is not None and not 1 <= arguments.time_factor <= MAX_FACTOR:
         raise UsageError(f"--time-factor is {arguments.time_factor:g}", hint=f"give a number from 1 to {MAX_FACTOR}")

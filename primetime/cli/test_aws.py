@@ -9,7 +9,7 @@ from primetime.core.terminal.console import Console, table
 from primetime.core.verdict import Outcome, Verdict
 
 OPTIONS = ("controllers", "name", "full", "clean", "yes")
-_OF_THE_SUITE = ("shard", "resume", "group", "lint", "junit", "list_groups", "pytest")
+_OF_THE_SUITE = ("shard", "group", "lint", "junit", "list_groups", "pytest")
 _WORDS = {Outcome.PROVED: "passed", Outcome.FAILED: "failed", Outcome.NOT_PROVED: "not proved"}
 
 

@@ -18,10 +18,9 @@ from tests.alerts.conftest import RECEIVED, WATCH
 from tests.alerts.fired import FIRED, Fault
 from tests.conftest import Cli
 from tests.support.docs.operations_page import commands
-from tests.support.rotation import share
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 SETTLES_S = 180 + 360  # until what was started serves, and timers have repeated the jobs that failed without it
 ARRIVES_S = 180  # a session ends, a DataNode is given up, on a busy machine
@@ -85,7 +84,7 @@ def mend(cli: Cli, words: list[str]) -> None:
         raise AssertionError(f"{late}: {output}") from late
 
 
-@pytest.mark.parametrize("fault", share("alerts", FIRED), ids=lambda fault: f"{fault.alert} {fault.how.__name__}")
+@pytest.mark.parametrize("fault", FIRED, ids=lambda fault: f"{fault.alert} {fault.how.__name__}")
 def test_an_alert_arrives_and_its_runbook_resolves_it(request: pytest.FixtureRequest, fault: Fault) -> None:
     watched: Cli = request.getfixturevalue(fault.cluster)
     wait_for(lambda: firing(watched) == {"Watchdog"}, "nothing fires before it", ARRIVES_S)

@@ -23,9 +23,8 @@ from tests.support.first_show import steps
 from tests.support.monitoring import channels
 from tests.support.monitoring.incidents import OTHERS
 from tests.support.monitoring.on_call import Incident, Phones, Site, handle
-from tests.support.rotation import share
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 NAME, PREFIX = "test-incidents", "10.47.139"
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
@@ -89,6 +88,6 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         yield made
 
 
-@pytest.mark.parametrize("incident", share("incidents", OTHERS), ids=lambda incident: incident.name)
+@pytest.mark.parametrize("incident", OTHERS, ids=lambda incident: incident.name)
 def test_the_message_and_the_manual_end_an_incident(site: Site, incident: Incident) -> None:
     handle(site, incident)

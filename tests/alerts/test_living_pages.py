@@ -16,7 +16,7 @@ from tests.support.monitoring.grafana import FOLDER, SELECTOR
 from tests.support.monitoring.pages import pages
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 SAMPLED_S = 60  # two samples of every counter
 # This cluster has no warehouse, replica of Redis, open poll or client report.

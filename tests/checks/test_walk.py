@@ -2,7 +2,7 @@
 
 During an outage (see `Break`), it may name other checks too.
 
-All: `bin/primetime test --all --seed all --group checks`. `test --hosts` runs those in QUICK of walk.py.
+All: `bin/primetime test --release --group checks`. `test --hosts` runs those in QUICK of walk.py.
 tests/fault/ha/test_checks.py has the checks of a store with two NameNodes.
 """
 
@@ -30,8 +30,6 @@ from tests.checks.walk import (
 )
 from tests.conftest import Cli, Demo
 from tests.support.servers import hudson
-
-pytestmark = pytest.mark.independent
 
 
 @pytest.fixture(scope="module")

@@ -24,7 +24,6 @@ from primetime.verify.collect import all_checks
 from primetime.verify.runner import SSH_CHECK
 from tests.checks.breaking import CONVERGED, KEPT, NOTHING, OPENED, UNDECLARED, Break, do, merged, table, way
 from tests.conftest import Cli
-from tests.support.rotation import share
 from tests.support.suite.shards import marks
 from tests.support.waiting import wait_for
 
@@ -34,7 +33,6 @@ QUICK = {
     "hbase_thrift: primetime-hbase-thrift is running",
     "hdfs_datanode: matches the declaration",
 }
-GATE = ("data is private, half",)  # of the demo
 # Checks whose generic Break only changes the unit of its own service, so that many services can have all at once.
 OF_UNITS = {"test_is_enabled", "test_has_its_declared_open_file_limit", "test_writes_no_log_files", *OPENED}
 HEAP = "heap has the declared size"
@@ -139,13 +137,8 @@ def stays_in_its_role(walk: Walked) -> bool:
 
 
 def cases(topology: str) -> list[Any]:
-    """The batches of .ci/run and the gate, and a share of the others."""
-    rows = batches(topology)
-    in_gate = {name for name in rows if topology == "demo" and name.startswith(GATE)}
-    return [
-        pytest.param(rows[name], id=name, marks=marks(long=name not in QUICK, gate=name in in_gate))
-        for name in share("checks", list(rows), always=QUICK | in_gate)
-    ]
+    rows = batches(topology).items()
+    return [pytest.param(walks, id=name, marks=marks(release=name not in QUICK)) for name, walks in rows]
 
 
 def the_way(group: str, sentence: str) -> Break:

@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.compared_checks import compare_built_in
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def test_plain_pytest_gives_the_same_results_for_the_demo(demo, tmp_path):

@@ -18,7 +18,7 @@ from tests.conftest import Demo
 from tests.support.hosts.post_events import post
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 SHOW, SEEDED = "quiz-20261121", "quiz-20261114"
 

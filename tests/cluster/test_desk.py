@@ -26,7 +26,7 @@ from tests.support.polls import ballot, recount
 from tests.support.viewers import viewer
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("certutil")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("certutil")]
 
 PREFIX = "10.47.189"
 HERE, COLLECTOR, STORE = (f"{PREFIX}.{number}" for number in (1, 21, 22))

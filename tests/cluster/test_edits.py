@@ -15,7 +15,7 @@ import pytest
 from primetime.core.paths import REPO
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import settings_classes
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.docs.documented import blocks
 from tests.support.hosts.complete_cluster import declare
 from tests.support.hosts.edited_cluster import Edited
@@ -25,7 +25,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 MOVABLE = ["monitoring", "logs/store", "warehouse", "balancer", "hbase/thrift", "hbase/regionserver"]
 STORE = ("zookeeper", "hdfs", "hbase")
@@ -108,7 +108,7 @@ def test_every_setting_of_the_store_is_applied_once_it_is_stopped_for_its_ports(
 
 
 def test_drawn_edits_are_applied(cluster: Edited) -> None:
-    [edits] = draw(cluster.document, MOVABLE, 1, 10, rotation.seed)
+    [edits] = draw(cluster.document, MOVABLE, 1, 10, seeds.seed)
     print(edits, flush=True)
     with under_traffic(cluster):
         assert cluster.apply_accepted(edits)

@@ -37,8 +37,7 @@ def follow_page(reader):
     return output
 
 
-@pytest.mark.gate
-@pytest.mark.long
+@pytest.mark.release
 def test_the_page_leads_to_a_result_and_its_table_and_removes_the_cluster(tmp_path):
     programs = installed.install(tmp_path) / "bin"
     reader = Workstation(tmp_path / "r", "test-first", programs=programs)

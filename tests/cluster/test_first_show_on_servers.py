@@ -52,7 +52,7 @@ from tests.support.monitoring.on_call import Incident, handle, require_every_vot
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for, wait_for_recovery
 from tests.support.workstation import Workstation
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 SERVERS, SECURITY = "docs/hosts/servers.md", "docs/run/security.md"
 DOCTOR, PLAN, BUCKET_KEYS, LOG_KEYS = own_commands(SERVERS_PAGE, "primetime doctor")

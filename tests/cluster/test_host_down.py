@@ -16,7 +16,6 @@ import pytest
 
 from primetime.core.paths import REPO
 from tests.conftest import Cli
-from tests.support import rotation
 from tests.support.docs.operations_page import commands
 from tests.support.hosts.command_table import EVERY_HOST, ONE_AT_A_TIME, STORE, TOGETHER, Row
 from tests.support.hosts.complete_cluster import declare
@@ -25,7 +24,7 @@ from tests.support.servers.collector_server import SHOW
 from tests.support.slow_rehearsals import untimed
 from tests.support.waiting import stretch, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 RECOVERY_S = 600
 AT_ONCE = 12
@@ -117,7 +116,7 @@ OUTAGES = [
 ]
 
 
-@pytest.mark.parametrize(("down", "how"), rotation.share("outages", OUTAGES))
+@pytest.mark.parametrize(("down", "how"), OUTAGES)
 def test_commands_work_with_the_hosts_that_answer(
     cluster: Cli, down: tuple[str, ...], how: str, tmp_path: Path
 ) -> None:

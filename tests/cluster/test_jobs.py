@@ -25,7 +25,7 @@ from tests.support.polls import ballot
 from tests.support.shipping import SHOW
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 S3 = "198.51.100.19"  # an address of this machine outside the cluster's network, as AWS has
 USERS = ("anna", "alex", "ben")

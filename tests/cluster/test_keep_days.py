@@ -15,7 +15,7 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-keep-days

@@ -32,7 +32,7 @@ from tests.support.hosts.edited_cluster import Edited
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 EVENING_S = 60 * float(os.environ.get("EVENING_MINUTES", "10"))
 BURSTS, UPDATES = 12, 50_000

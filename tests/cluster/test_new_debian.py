@@ -23,7 +23,7 @@ from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.viewers import viewer
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
 
 PAGE = "docs/run/debian.md"
 SPOOL = Collector().spool_path

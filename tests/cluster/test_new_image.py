@@ -13,7 +13,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/thrift", "warehouse", "redis/sentinel"]
 EDGE = ["collector", "shipper", "hbase/regionserver", "redis", "redis/sentinel"]

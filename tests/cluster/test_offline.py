@@ -73,7 +73,7 @@ groups:
 """
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_demo_runs_and_resets_from_a_filled_cache_without_a_route(tmp_path: Path) -> None:
     topology = tmp_path / "test-island.yml"
     topology.write_text((REPO / "inventories" / "demo.yml").read_text().replace("name: demo", "name: test-island"))
@@ -92,7 +92,7 @@ def test_the_demo_runs_and_resets_from_a_filled_cache_without_a_route(tmp_path: 
     assert down["left"] == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_prepared_cache_serves_the_readme_s_topology_servers_and_a_restore_test(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,7 +10,7 @@ from primetime.rehearsal.seeding import seed_items
 from tests.support.docs.demo_pages import PAGES
 from tests.support.docs.documented import Block, Shell, texts, typed
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TYPED = [
     pytest.param(block, id=f"{page}: {block.commands[0]}")

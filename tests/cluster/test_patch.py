@@ -17,7 +17,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
 SIDE = "side-1"  # the first Redis, so the primary

@@ -9,7 +9,7 @@ from primetime.core.paths import REPO
 from tests.support.compared_checks import compare_built_in
 from tests.support.hosts.edited_cluster import Edited
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = {
     **{"name": "test-plain-tools", "provider": "nspawn", "image": "bookworm", "shows": ["quiz"]},

@@ -12,7 +12,7 @@ from roles.zookeeper.settings import Zookeeper
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NODES = ("quorum-1", "quorum-2", "quorum-3")
 TOPOLOGY = """\

@@ -14,7 +14,7 @@ from tests.support.docs.documented import block_with, texts, typed
 from tests.support.docs.shown_output import assert_shown, missing_lines
 from tests.support.workstation import Workstation
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("repository"), pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.needs("repository"), pytest.mark.random_order(disabled=True)]
 
 PAGE, TOPOLOGIES = "README.md", ("demo", "small")
 

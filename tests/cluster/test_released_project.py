@@ -25,7 +25,7 @@ from tests.support.installed import install
 from tests.support.projects import Project
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.needs("history"), pytest.mark.random_order(disabled=True)]
 
 NAME, SHOW, EVENTS = "test-old", "quiz-20261121", 5000
 TOPOLOGY = f"inventories/{NAME}.yml"

@@ -34,7 +34,7 @@ from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 from tests.support.workstation import Workstation
 
 pytestmark = [
-    *(pytest.mark.gate, pytest.mark.long, pytest.mark.random_order(disabled=True)),
+    *(pytest.mark.release, pytest.mark.random_order(disabled=True)),
     pytest.mark.needs("chromium", "chromedriver", "certutil", "ffmpeg"),
 ]
 

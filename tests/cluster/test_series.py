@@ -124,8 +124,7 @@ def test_the_oldest_is_deleted_and_the_others_stay(cli):
     assert [reported(cli, show) for show in (MIDDLE, ON_AIR)] == [{"a": 2, "b": 3}, {"a": 1, "b": 4}]
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_dropped_tables_return_from_a_snapshot_without_a_viewer_who_was_forgotten_since(cli, inventory):
     events = cli.run("events", ON_AIR).stdout
     vote(inventory, ON_AIR, "b", 8, first_viewer=5)

@@ -12,7 +12,7 @@ def test_a_load_plan_uses_the_addresses_for_phones(demo: Demo) -> None:
     assert f'<server host="{host}"' in made["plan"]
 
 
-@pytest.mark.parametrize("voters", [100_000, pytest.param(1_000_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("voters", [100_000, pytest.param(1_000_000, marks=pytest.mark.release)])
 def test_each_vote_of_a_burst_is_acknowledged_and_stored(
     demo: Demo, voters: int, request: pytest.FixtureRequest
 ) -> None:

@@ -22,7 +22,7 @@ from tests.support.hosts.outages import STOPPED, outage, taken_away
 from tests.support.monitoring import channels as stand_in
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, WATCH, PORT = "test-ready", "watch-1", 8099
 URL = f"http://127.0.0.1:{PORT}"

@@ -16,7 +16,7 @@ from tests.conftest import Demo
 from tests.support.hosts.live_page import ask, by_hand, played
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture

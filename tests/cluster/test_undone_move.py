@@ -6,7 +6,7 @@ from primetime.converge.removal.members import TOOL
 from roles.zookeeper.settings import Zookeeper
 from tests.conftest import Cli
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 MEMBERS = "zookeeper, hdfs/journalnode, hdfs/namenode"
 TOPOLOGY = f"""\

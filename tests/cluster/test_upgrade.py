@@ -14,7 +14,7 @@ from primetime.project.upgrade_trial.trial import STEPS
 from tests.conftest import Cli
 from tests.support.checkouts import LAST_RELEASE, RELEASES, git
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 NAME = "test-up"
 BEHIND = 40  # about a day's

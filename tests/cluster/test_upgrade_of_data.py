@@ -7,10 +7,9 @@ import pytest
 
 from primetime.inventory.records import upgrade_stop
 from tests.conftest import Cli
-from tests.support import rotation
 from tests.support.checkouts import RELEASES, build_first_image, checkout
 
-pytestmark = [pytest.mark.long, pytest.mark.independent, pytest.mark.needs("history")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("history")]
 
 EVENTS = 5000
 BEFORE_STOP = list(RELEASES)[: list(RELEASES).index(upgrade_stop.VERSION)]
@@ -30,7 +29,7 @@ settings:
 """
 
 
-@pytest.mark.parametrize("version", rotation.share("releases", BEFORE_STOP, always=["0.1.0", "0.2.0"]))
+@pytest.mark.parametrize("version", BEFORE_STOP)
 def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch, version):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     topology, backups = tmp_path / "test-old-data.yml", str(tmp_path / "backups")

@@ -12,7 +12,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("history")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("history")]
 
 S3 = "198.51.100.23"  # an address of this machine outside the cluster's network
 ARCHIVE = "hdfs:///archive"

@@ -18,7 +18,7 @@ from tests.support.installed import install
 from tests.support.projects import NOT_INHERITED, Project
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, NETWORK = "test-own", "test-own-upgrade-trial"
 STORE = "zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift"

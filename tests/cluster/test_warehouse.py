@@ -17,7 +17,7 @@ from tests.conftest import Cli
 from tests.support.shipper.warehouse_sink import ODD
 from tests.support.waiting import stretch
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 SHOW, ANOTHER = "quiz", "news"
 TOPOLOGY = f"""\

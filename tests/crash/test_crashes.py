@@ -20,10 +20,8 @@ from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn import leftovers
 from primetime.stage.background import ATTEND
 from tests.conftest import Cli
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.waiting import TIMEOUT_S, stretch
-
-pytestmark = pytest.mark.independent
 
 STAGES = ("install", "machines", "converge", "verify")  # of the small topology
 QUICK = ("converge", "Ctrl-C")  # in `test --hosts`
@@ -33,7 +31,6 @@ ENDINGS: dict[str, Callable[[int], None]] = {
     "kill -9 of it": lambda pid: os.kill(pid, signal.SIGKILL),
     "kill -9 of all of it": lambda pid: os.killpg(pid, signal.SIGKILL),
 }
-DRAWN = rotation.share("crashes", list(product(STAGES, ENDINGS)), always=[QUICK])
 SMALL = {
     "name": "test-crash",
     "provider": "nspawn",
@@ -147,7 +144,7 @@ def remove(crashing: Crashing) -> None:
 
 
 def end_and_go_on(crashing: Crashing, stage: str, how: str, from_nothing: bool) -> None:
-    drawn = random.Random(f"{rotation.seed} {stage} {how}").random()
+    drawn = random.Random(f"{seeds.seed} {stage} {how}").random()
     for share in (drawn, drawn / 4, 0):
         if from_nothing:
             remove(crashing)
@@ -168,9 +165,8 @@ def end_and_go_on(crashing: Crashing, stage: str, how: str, from_nothing: bool) 
 @pytest.mark.parametrize(
     ("stage", "how", "from_nothing"),
     [
-        pytest.param(stage, how, number % 2 == 0, marks=() if (stage, how) == QUICK else pytest.mark.long)
+        pytest.param(stage, how, number % 2 == 0, marks=() if (stage, how) == QUICK else pytest.mark.release)
         for number, (stage, how) in enumerate(product(STAGES, ENDINGS))
-        if (stage, how) in DRAWN
     ],
 )
 def test_a_small_demo_continues_after_an_end_at_a_random_moment(small, stage, how, from_nothing) -> None:
@@ -178,10 +174,10 @@ def test_a_small_demo_continues_after_an_end_at_a_random_moment(small, stage, ho
     end_and_go_on(small, stage, how, from_nothing)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("stage", "how"),
-    rotation.share("crashes of the demo", list(zip(("rehearse", "seed", "converge"), ENDINGS, strict=True))),
+    list(zip(("rehearse", "seed", "converge"), ENDINGS, strict=True)),
 )
 def test_the_demo_continues_after_an_end_at_a_random_moment(whole, stage, how) -> None:
     end_and_go_on(whole, stage, how, from_nothing=stage != "rehearse")

@@ -130,6 +130,5 @@ FAULTS = [
         around=proxied,
         certified=one_conflict,
         batch=50,
-        quick=True,
     ),
 ]

@@ -39,7 +39,7 @@ class Fault:
     lasts_s: float = 0
     around: Callable[[Cluster], AbstractContextManager[object]] = nullcontext
     certified: Callable[[Certificate], None] = whatever
-    quick: bool = False  # cheap enough for `test`, when its turn comes
+    quick: bool = False  # runs before each merge
     updates: int = 20_000
     batch: int = 10
     recovers_within_s: float = 180

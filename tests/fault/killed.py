@@ -133,7 +133,6 @@ FAULTS = [
         worker_is_another,
         Cluster.accepts,
         look=workers,
-        quick=True,
     ),
     unit("shipper", COLLECTOR, "primetime-shipper", Cluster.arrives, quick=True),
     unit("Redis", REDIS, "primetime-redis", Cluster.counts),
@@ -163,7 +162,7 @@ FAULTS = [
     ),
     unit("NameNode", STORE, "primetime-hdfs-namenode", Cluster.arrives),
     unit("ZooKeeper", STORE, "primetime-zookeeper", Cluster.arrives),
-    restarted("collector", COLLECTOR, Cluster.accepts, quick=True),
+    restarted("collector", COLLECTOR, Cluster.accepts),
     restarted("Redis", REDIS, Cluster.counts),
     Fault(
         f"HBase away for {AWAY_S // 60} minutes: its host killed -9",

@@ -16,7 +16,7 @@ from primetime.core.paths import REPO, cache
 from primetime.rehearsal.certificate import Certificate
 from tests.fault.matrix import ELSEWHERE, FAULTS
 
-COMMAND = "bin/primetime test --all --seed all --group fault"
+COMMAND = "bin/primetime test --release --group fault"
 HA = "inventories/ha.yml: "  # what faults on that topology are called by begins so
 HEAD = """\
 # Faults during a burst

@@ -23,7 +23,7 @@ from tests.support.installed import install
 from tests.support.projects import NOT_INHERITED, Project
 from tests.support.waiting import stretch, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-drills"
 FILE = f"inventories/{NAME}.yml"

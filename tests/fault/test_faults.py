@@ -1,7 +1,6 @@
 """Causes every fault of the matrix during a burst: it really happens, no acknowledged event is lost, and it ends.
 
-`test --hosts` runs three, drawn by --seed, and `--all` adds the gate's and a share of the others. One fault:
-`bin/primetime test --all --seed all -- tests/fault/test_faults.py -k 'Redis and killed'`.
+To run one fault: `bin/primetime test --release -- tests/fault/test_faults.py -k 'Redis and killed'`.
 """
 
 import time
@@ -17,34 +16,14 @@ from tests.fault import results
 from tests.fault.cluster import Cluster, Rehearsal
 from tests.fault.faults import Fault
 from tests.fault.matrix import ELSEWHERE, FAULTS
-from tests.support.rotation import rotating, share
 from tests.support.suite.shards import marks
 from tests.support.waiting import RECOVERY_MARGIN_S, LostEvent, stretch, wait_for, wait_for_recovery
 
-pytestmark = pytest.mark.independent
-
-QUICK = 3  # in `test --hosts`
 BURST_S = 8
-GATE = {
-    "collector's nginx killed -9",
-    "shipper killed -9",
-    "RegionServer killed -9",
-    "DataNode away for longer than HBase waits",
-    "power of the collector's host and disk lost",
-    "power of the store's host and disk lost after a flush",
-    "disk of the spool full, and freed",
-    "a byte of a sealed segment flipped",
-}
 
 
 def cases() -> list[Any]:
-    assert {fault.name for fault in FAULTS} >= GATE
-    quick = rotating("faults", [fault for fault in FAULTS if fault.quick], QUICK)
-    in_gate = [fault for fault in FAULTS if fault.name in GATE]
-    return [
-        pytest.param(fault, id=fault.name, marks=marks(long=fault not in quick, gate=fault.name in GATE))
-        for fault in share("slow faults", FAULTS, always=[*quick, *in_gate])
-    ]
+    return [pytest.param(fault, id=fault.name, marks=marks(release=not fault.quick)) for fault in FAULTS]
 
 
 @pytest.fixture(scope="module")

@@ -29,7 +29,7 @@ from tests.support.hosts.edits import Document
 from tests.support.hosts.steady_phones import sending
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 SHOW, TALLY = "quiz", "tally:quiz:growth"
 MEMBERS = ("zookeeper", "hdfs/journalnode")

@@ -9,11 +9,11 @@ import pytest
 from primetime.drivers.nspawn import cgroup
 from primetime.drivers.nspawn.state import Network
 from tests.fault.cluster import STORE, Cluster
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.hosts.bursts import Bursts
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 PAUSES = 20
 SHORTEST_S, LONGEST_S = 5, 60
@@ -49,7 +49,7 @@ def under_traffic_without_a_restart(demo):
 
 
 def test_pauses_of_the_store_s_host_heal_by_themselves(demo):
-    chance = Random(rotation.seed)
+    chance = Random(seeds.seed)
     lengths_s = [LONGEST_S, SHORTEST_S, *(chance.randint(SHORTEST_S, LONGEST_S) for _ in range(PAUSES - 2))]
     with under_traffic_without_a_restart(demo) as cluster:
         for length_s in lengths_s:

@@ -15,7 +15,7 @@ from tests.support.docs.documented import texts, typed
 from tests.support.docs.shown_output import assert_shown
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PAGE = REPO / "docs" / "develop/add-a-role.md"
 BLOCK = re.compile(r"^### `(?P<file>[^`]+)`$(?P<words>.*?)^```\w+\n(?P<text>.*?)^```$", re.MULTILINE | re.DOTALL)

@@ -12,7 +12,7 @@ from roles.collector.settings import Collector
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-after-converge

@@ -13,7 +13,7 @@ from tests.conftest import Cli
 from tests.support.waiting import wait_for
 from tests.support.words import arbitrary_words
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, NETWORK, ADDRESS = "test-app-as-declared", "10.78.17.0/24", "10.78.17.10"
 RELEASE_OF_0_11_0 = REPO / "tests/unit/recorded/app_release_of_0.11.0.tar"

@@ -21,7 +21,7 @@ from tests.conftest import Cli
 from tests.support.crowd import Visitors
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-app-changes"
 SERVER = """\

@@ -18,7 +18,7 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.crowd import Visitors
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-app"
 REQUESTS = 20_000

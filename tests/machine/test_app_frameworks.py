@@ -26,7 +26,7 @@ from tests.conftest import Cli
 from tests.support.browser.blink import chromium
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("npm")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("npm")]
 
 NETWORK, WEB, COLLECTOR = "10.78.1.0/24", "10.78.1.10", "10.78.1.11"
 ORIGIN = f"http://{WEB}:8100"

@@ -15,7 +15,7 @@ from tests.support.hosts.edited_cluster import Edited
 from tests.support.servers.pebble import acme_server
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "play.internal"
 TOPOLOGY = {

@@ -19,7 +19,7 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 APPS = REPO / "tests" / "apps"
 

@@ -15,7 +15,7 @@ from primetime.core.paths import REPO
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-app-processes"
 SERVER = """\

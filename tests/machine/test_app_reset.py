@@ -7,7 +7,7 @@ import yaml
 
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 # `put KEY` stores an empty object; `list` prints the bucket's listing.
 BUCKET = """\

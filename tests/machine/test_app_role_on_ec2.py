@@ -6,7 +6,7 @@ from tests.support.aws.moto_server import IMAGE, REGION
 from tests.support.docs.ec2_page import write_certificate
 from tests.support.simulated_ec2.instances import simulated_ec2
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, PAGE = "test-role", "play.example.org"
 TOPOLOGY = f"""\

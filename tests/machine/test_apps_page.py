@@ -7,7 +7,7 @@ import pytest
 from primetime.core.paths import REPO
 from tests.support.docs.documented import Block, Shell, texts, typed
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PAGE = "docs/develop/apps.md"
 REQUIREMENTS = REPO / "tests" / "apps" / "flask" / "requirements.txt"

@@ -14,7 +14,7 @@ from roles.warehouse.settings import WarehouseAudience
 from tests.conftest import Cli
 from tests.support.broadcasts import opened, put, votes
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """
 name: test-audiences

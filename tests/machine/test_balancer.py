@@ -20,7 +20,7 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-balancer"
 DRAINING = "/run/primetime-collector/draining"

@@ -17,7 +17,7 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.support.projects import Project
 
-pytestmark = [pytest.mark.gate, pytest.mark.long]
+pytestmark = pytest.mark.release
 
 DEPLOYS, NODES, ROLE = REPO / "tests/deploys", ("box-1", "box-2"), "roles/trial/deploy.py"
 TOPOLOGY = """name: test-beside-pyinfra

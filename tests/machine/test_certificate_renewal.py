@@ -12,7 +12,7 @@ from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
 from tests.support.servers.pebble import Issuer, acme_server
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-renewal

@@ -20,7 +20,7 @@ from tests.support.hosts.predictions import mispredicted
 from tests.support.removal import foreign_things
 from tests.support.servers.collector_server import SHOW, event
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-change"
 TOPOLOGY = {
@@ -70,7 +70,6 @@ def limit_mb(node: str) -> int:
     return next(int(path.read_text()) >> 20 for path in paths if path.name in ("memory.max", "memory.limit_in_bytes"))
 
 
-@pytest.mark.gate
 def test_removed_roles_leave_only_their_data_until_it_is_purged(cluster: Edited) -> None:
     with changed(cluster, one={"roles": ["base"]}):
         assert cluster.json("plan")["roles"] == ["one-1: converge will remove counter, redis"]
@@ -140,7 +139,6 @@ def test_a_role_whose_folder_was_deleted_is_removed(cluster: Edited) -> None:
                 (project / f"{name}.away").rename(project / name)
 
 
-@pytest.mark.gate
 def test_a_spool_with_events_is_refused_before_any_host_changes(cluster: Edited) -> None:
     with changed(cluster, two={"roles": ["collector"]}):
         cluster.run("converge")
@@ -163,7 +161,6 @@ def test_a_spool_with_events_is_refused_before_any_host_changes(cluster: Edited)
     assert not exists(cluster, "two-1", "/var/spool/primetime")
 
 
-@pytest.mark.gate
 def test_up_resizes_a_running_host_and_converge_refuses_until_then(cluster: Edited) -> None:
     change(cluster, two={"memory_mb": 512})
     try:
@@ -200,7 +197,6 @@ def test_a_change_that_cannot_be_applied_is_refused(cluster: Edited) -> None:
 
 
 @pytest.mark.parametrize("is_stopped", [False, True])
-@pytest.mark.gate
 def test_the_host_of_a_deleted_group_is_named_and_removed_alone(cluster: Edited, is_stopped: bool) -> None:
     with changed(cluster, one=None):
         up = cluster.run("up", check=False)
@@ -221,7 +217,6 @@ def test_the_mode_of_a_folder_is_repaired(cluster: Edited) -> None:
     assert cluster.ssh("one-1", "stat -c %a /etc/primetime/redis /opt/primetime/bin").split() == ["755", "755"]
 
 
-@pytest.mark.gate
 def test_exec_groups_equal_output_and_fails_with_any_host(cluster: Edited) -> None:
     assert cluster.run("exec", "--", "echo", "a  b").stdout == "one-1, two-1:\n    a  b\n"
     failed = cluster.run("exec", "--", "test $(hostname) = one-1 || exit 7", check=False)

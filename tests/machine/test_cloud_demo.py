@@ -27,7 +27,7 @@ from tests.support.simulated_ec2.network import AWS
 from tests.support.simulated_ec2.operator import OPERATOR
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TYPED = [line for block in blocks(REPO / "docs" / "start/demo.md") for line in block.commands]
 SUBNETS = [f"10.79.5.{first}/26" for first in (0, 64, 128, 192)]

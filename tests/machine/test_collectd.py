@@ -8,7 +8,7 @@ import yaml
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-collectd"
 RECEIVER = "primetime-collectd-receiver"

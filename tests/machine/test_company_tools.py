@@ -10,7 +10,7 @@ from primetime.core.paths import REPO
 from tests.support.projects import Project
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-company"
 COMPANY = "10.0.3.7"  # as in the manual

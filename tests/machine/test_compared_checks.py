@@ -16,7 +16,7 @@ from tests.conftest import Cli
 from tests.support.compared_checks import cases_in, compare_built_in, expected, plain_pytest, write_samples
 from tests.support.projects import Project
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 NAME, HOSTS = "test-checks", ("box-1", "box-2")
 TOPOLOGY = f"""\

@@ -13,7 +13,7 @@ from primetime.core.paths import REPO, cache
 from tests.support.docs.documented import blocks
 from tests.support.podman import LIMITS, with_image
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "primetime"
 

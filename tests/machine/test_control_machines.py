@@ -12,9 +12,8 @@ from tests.support.hosts import small_demo
 from tests.support.qemu import control_machine
 from tests.support.qemu.control_machine import USER
 from tests.support.qemu.guest import Guest, Hardware, Network, running
-from tests.support.rotation import share
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 OUTSIDE = ("10.0.2.100", 80)
 SLOW = "PRIMETIME_TIME_FACTOR=10"
@@ -37,7 +36,7 @@ class Outside(socketserver.StreamRequestHandler):
             self.wfile.write(b"outside\n")
 
 
-@pytest.fixture(scope="module", params=share("control machines", ["bookworm", "trixie"]))
+@pytest.fixture(scope="module", params=["bookworm", "trixie"])
 def guest(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
     """A guest with a clone and a project folder. The only address outside that it reaches is OUTSIDE."""
     folder = tmp_path_factory.mktemp("guest")

@@ -14,7 +14,7 @@ import pytest
 from primetime.core.paths import REPO
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-declared"
 TWIN = "test-declared-twin"

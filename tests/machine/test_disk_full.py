@@ -12,7 +12,7 @@ import yaml
 from primetime.core.paths import REPO, STATE
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PRIMETIME = REPO / "bin" / "primetime"
 TOPOLOGY = {

@@ -18,7 +18,7 @@ from tests.support.docs.documented import block_with
 from tests.support.hosts import small_demo
 from tests.support.qemu import control_machine, guest, image
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PAGE = "docs/start/demo.md"
 BUILD, RUN = block_with(PAGE, "docker build")

@@ -21,7 +21,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.gate, pytest.mark.long]
+pytestmark = pytest.mark.release
 
 GROUP = {"roles": ["collector", "shipper"], "memory_mb": 384}
 TOPOLOGY = {

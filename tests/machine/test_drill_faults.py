@@ -14,7 +14,7 @@ from primetime.workflows.control.session_state import DRILL, StateFile
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, HOST = "test-drill-faults", "collector-1"
 TOPOLOGY = f"""\

@@ -12,7 +12,7 @@ import pytest
 from tests.conftest import Cli
 from tests.support.hosts.predictions import mispredicted
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-dry

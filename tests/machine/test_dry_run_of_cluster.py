@@ -12,10 +12,10 @@ import yaml
 from primetime.core.paths import REPO
 from primetime.project.role_matrix.hosts import topology as of_role
 from tests.conftest import Cli
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.hosts.predictions import mispredicted
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 AT_ONCE = 4  # changes on each host; with more, few operations would be left without a change
 OF_FILES = ("echo >> {}", "rm -f {}", "chmod 666 {}", "touch {}")
@@ -91,7 +91,7 @@ def test_a_namenode_restarts_while_its_datanode_is_stopped(cluster: Cluster) -> 
 
 
 def test_the_changes_after_several_drifts_are_predicted(cluster: Cluster) -> None:
-    draw = random.Random(rotation.seed)
+    draw = random.Random(seeds.seed)
     for node, drifts in cluster.drifts.items():
         script = "; ".join(draw.sample(drifts, AT_ONCE))
         print(f"{node}: {script}")

@@ -21,7 +21,7 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.sizes import VPC, with_less_memory, with_two_hosts
 from tests.support.simulated_ec2.walk import Walk, walking
 
-pytestmark = [pytest.mark.independent, pytest.mark.long]
+pytestmark = pytest.mark.release
 
 OPEN = """primetime open {} --port 9999 >&2 & trap 'kill $!' EXIT
 curl -fsS --retry 100 --retry-delay 1 --retry-connrefused http://127.0.0.1:9999{}"""

@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 
 from roles.zookeeper.settings import Zookeeper
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import Document, Edit, draw, parsed, setting_edits
 from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 # Without a store, events stay in the spool. So the collector stays too, and a new spool folder is refused.
 ONE_HOST: Document = {
@@ -42,7 +42,7 @@ def lost(cluster: Edited, acknowledged: set[str]) -> set[str]:
             SMALL,
             ["monitoring", "logs/store", "collectd/receiver", "balancer", "warehouse"],
             3,
-            rotation.seed,
+            seeds.seed,
             id="five hosts",
         ),
     ],

@@ -14,7 +14,7 @@ from tests.support.hosts.company_servers import SECOND, company
 from tests.support.hosts.other_tools import assert_tools_reach_cache
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PAGE, FILE = "docs/develop/add-a-role.md", "inventories/office.yml"
 PRIVATE, PUBLIC = new_key("ada@example.org")

@@ -13,7 +13,7 @@ from tests.support.docs.everyday_page import Step, tasks
 from tests.support.team import commit, git
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("ansible")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("ansible")]
 
 NAME = "test-everyday"
 TOPOLOGY = f"""\

@@ -15,7 +15,7 @@ from primetime.topology import Topology, load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-expiry"
 FAR_S = 3600.0

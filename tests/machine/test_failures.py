@@ -16,7 +16,7 @@ from libcloud.compute.providers import get_driver
 import primetime.drivers  # noqa: F401  (registers the driver)
 from tests.conftest import Cli
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 NAME = "test-failures"
 TOPOLOGY = f"""\

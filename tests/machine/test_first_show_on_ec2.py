@@ -25,7 +25,7 @@ from tests.support.simulated_ec2.network import BALANCER
 from tests.support.simulated_ec2.walk import FILL_CACHE
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
 
 REHEARSED = 10_000
 REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
@@ -60,7 +60,6 @@ def fill_cache(team: Team) -> None:
     team.run_with_mirrors(f"PYTHONPATH={REPO} {sys.executable} -BPc '{FILL_CACHE}'")
 
 
-@pytest.mark.gate
 def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
     team.type("init")
     assert team.line("cd") == f"cd {PROJECT}"
@@ -88,7 +87,6 @@ def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
     assert (sent["acked"], sent["stored"], sent["missing"]) == (REHEARSED, REHEARSED, 0)
 
 
-@pytest.mark.gate
 def test_the_commands_of_the_page_harden_the_running_cluster(team: Team) -> None:
     instances = set(team.aws.hosts)
     with editing(team.first) as topology:
@@ -121,7 +119,6 @@ def test_the_generated_pipeline_applies_a_setting_and_a_further_role(team: Team)
     assert "no changes" in planned and "still lacks" not in planned
 
 
-@pytest.mark.gate
 def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     run_job(team, "store-1", "backup")
     *checks, restore, ready = (
@@ -152,7 +149,6 @@ def test_the_timer_sends_a_go_through_the_public_name(team: Team) -> None:
     assert team.channels.got["heartbeat"] and team.channels.refused == []
 
 
-@pytest.mark.gate
 def test_a_second_collector_configures_itself(team: Team) -> None:
     [old] = team.aws.members()
     team.first.run(team.line("scale collector 3").replace("3", "2"))
@@ -167,7 +163,6 @@ def test_the_new_member_equals_the_changed_one(team: Team) -> None:
     assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert", "web", "app"]
 
 
-@pytest.mark.gate
 def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
     """The guards keep both collectors for the poll, so the account's administrator lets one of them go."""
     team.first.run(f"{OPEN} --yes")  # the show is days away
@@ -282,7 +277,6 @@ def test_the_cluster_wakes_at_new_addresses_with_every_id(team: Team) -> None:
     assert {silence["status"]["state"] for silence in json.loads(silences)} == {"expired"}
 
 
-@pytest.mark.gate
 def test_down_needs_the_protection_lifted_and_leaves_only_the_backups(team: Team) -> None:
     down = team.line("down")
     assert "has protect_data" in team.first.run(down, code=1)

@@ -19,7 +19,7 @@ from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import setting_edits
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NODE, AWS, PORT = "intake-1", "198.51.100.7", 80  # an address outside the cluster's network, as AWS has
 TOPOLOGY = f"""\

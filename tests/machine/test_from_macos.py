@@ -16,7 +16,7 @@ from tests.support.aws.company import ZONES, company
 from tests.support.aws.moto_server import OWN, REGION, Moto
 from tests.support.macos import Mac
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NETWORK, LAPTOP, CACHE = "10.47.94.0/24", "10.47.94.1", "10.47.94.20"
 COMMON = f"network: {NETWORK}\nshows: [quiz]\npartial: true\n"

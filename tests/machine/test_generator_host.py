@@ -34,7 +34,7 @@ from tests.support.rehearsal.whole_path import shipper
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 KEY = json.dumps(dict.fromkeys(("AccessKeyId", "SecretAccessKey", "Token"), "test"))
 

@@ -26,7 +26,7 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import simulated_ec2
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-generators"
 PATIENCE_S = 1500

@@ -20,7 +20,7 @@ from tests.support.simulated_ec2.sizes import with_two_hosts
 from tests.support.simulated_ec2.walk import walking
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_ctrl_c_while_a_member_is_lost_leaves_nothing(tmp_path, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     with walking(tmp_path) as walk:

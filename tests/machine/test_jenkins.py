@@ -25,7 +25,7 @@ from tests.conftest import Cli
 from tests.support.servers import hudson, jenkins_package
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-jenkins"
 HOME = "/opt/primetime/bin/jenkins-home"
@@ -106,14 +106,12 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
         assert server.json("down", "--yes", "--purge")["left"] == []
 
 
-@pytest.mark.gate
 def test_all_checks_pass_and_the_offline_agent_is_noted(server: Server) -> None:
     report = server.json("verify")
     assert report["failed"] == []
     assert [f"offline agents: {hudson.AGENT} " in note for note in report["notes"]] == [True]
 
 
-@pytest.mark.gate
 def test_the_role_s_own_java_has_what_jenkins_needs_at_its_start(server: Server) -> None:
     jenkins_package.copy(server, jenkins_package.STAND_IN, "/root/")
     server.ssh("jenkins-1", "/usr/bin/java -Djava.awt.headless=true /root/StandIn.java")
@@ -158,7 +156,6 @@ def test_a_given_certificate_is_used_without_a_restart(server: Server, tmp_path:
     assert server.json("verify")["failed"] == []
 
 
-@pytest.mark.gate
 def test_the_job_api_runs_a_job_that_validates_a_role_on_an_agent(server: Server) -> None:
     """The agent is this machine, which makes a fresh host, converges it twice and verifies it, as the job says."""
     command = f"cd {REPO} && bin/primetime validate base --on bookworm --name hudson --junit $WORKSPACE/validate.xml"
@@ -181,13 +178,11 @@ def test_the_job_api_runs_a_job_that_validates_a_role_on_an_agent(server: Server
     assert passed >= {"create", "converge", "idempotence", "verify", "secrets", "destroy", "ssh is running"}
 
 
-@pytest.mark.gate
 def test_an_account_with_read_access_cannot_create_a_job(server: Server) -> None:
     with pytest.raises(urllib.error.HTTPError, match="403"):
         server.invoke("/createItem?name=strange", "<project/>", user="viewer")
 
 
-@pytest.mark.gate
 def test_a_backup_restores_lost_jobs(server: Server) -> None:
     server.create("kept", "echo kept")
     server.ssh("jenkins-1", "systemctl", "start", "primetime-jenkins-backup")
@@ -204,7 +199,6 @@ def test_a_backup_restores_lost_jobs(server: Server) -> None:
     assert server.json("converge")["changes"] == []
 
 
-@pytest.mark.gate
 def test_a_damaged_backup_is_refused_without_changes(server: Server) -> None:
     (archive,) = server.ssh("jenkins-1", HOME, "list").split()
     server.ssh("jenkins-1", "sh", "-c", f"cp -p {archive} /root/good && echo x >> {archive}")

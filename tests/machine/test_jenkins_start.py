@@ -19,7 +19,7 @@ from tests.support.projects import Project
 from tests.support.servers import hudson, jenkins_package
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PAGE = "docs/test/jenkins.md"
 PASSWORD, SECRET = "a password with $paces", "5ec2e7" * 10  # those of StandIn.java

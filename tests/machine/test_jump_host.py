@@ -35,7 +35,7 @@ from tests.support.aws.company import ZONES, company
 from tests.support.aws.moto_server import OWN, REGION, Moto
 from tests.support.hosts.other_tools import assert_tools_reach_cache
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NETWORK, JUMP, CACHE = "10.47.93.0/24", "10.47.93.10", "10.47.93.20"
 LOCAL = f"""name: test-jump-host

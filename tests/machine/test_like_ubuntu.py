@@ -11,7 +11,7 @@ from tests.support.hosts.company_servers import FIRST, PORT, company
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PREFIX = "10.47.188"
 LEFT_OUT = ("base", "jenkins", "hdfs_journalnode")  # a journal needs three hosts

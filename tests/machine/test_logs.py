@@ -38,7 +38,7 @@ def logs_mb(host: Cli) -> int:
     return int(host.ssh(NODE, "du", "-sm", "/var/log").split()[0])
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("properties", [[], ["-pLogRateLimitIntervalSec=0"]], ids=["limited", "unlimited"])
 def test_a_flood_of_log_lines_fills_no_disk_and_stops_no_service(redis_host: Cli, properties: list[str]) -> None:
     flood(redis_host, *properties)

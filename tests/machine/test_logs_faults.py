@@ -16,7 +16,7 @@ from primetime.workflows.control.node_details import last_log_lines
 from roles.logs.settings import LogsStore
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 STORE, TALKER = "watch-1", "talker-1"
 RECEIVER, SENDER = "primetime-logs-store", "primetime-logs-sender"

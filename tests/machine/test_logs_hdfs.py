@@ -21,7 +21,7 @@ settings:
 """
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_each_run_of_the_job_adds_the_new_lines(tmp_path):
     (tmp_path / "test-loghdfs.yml").write_text(TOPOLOGY)
     with Cli(tmp_path / "test-loghdfs.yml").converged() as cli:

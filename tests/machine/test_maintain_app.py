@@ -10,7 +10,7 @@ from primetime.topology import load
 from tests.support.crowd import Visitors
 from tests.support.hosts.edited_cluster import Edited
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = {
     **{"name": "test-maintain-app", "provider": "nspawn", "image": "bookworm", "shows": ["quiz"], "partial": True},

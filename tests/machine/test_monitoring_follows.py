@@ -21,7 +21,7 @@ from tests.support.aws.moto_server import REGION
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import simulated_ec2
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-simec2-watch"
 CONFIG = "/etc/primetime/monitoring"

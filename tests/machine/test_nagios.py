@@ -11,7 +11,7 @@ from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import setting_edits
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-nagios"
 CHECK = ("cache-1", "redis redis")

@@ -6,7 +6,7 @@ import pytest
 
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-no-cache

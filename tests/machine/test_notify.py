@@ -27,7 +27,7 @@ from tests.support.monitoring import channels as stand_in
 from tests.support.servers.company_proxy import DOMAIN, PASSWORD, USER, CompanyProxy, company_proxy
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, NODE = "test-notify", "watch-1"
 HTTP_PORT, MAIL_PORT = 8099, 8587
@@ -154,7 +154,6 @@ def test_two_clusters_with_one_key_open_two_incidents(watch: Watch) -> None:
     assert events[0]["dedup_key"] != events[1]["dedup_key"]
 
 
-@pytest.mark.gate
 def test_an_accepted_change_does_not_hide_a_silenced_page_or_a_missing_route(watch: Watch) -> None:
     alertmanager = notifications.alertmanager_of(live(load(str(watch.cli.topology))))
     url = "http://{}:{}/api/v2/silence".format(*alertmanager.address)
@@ -220,7 +219,6 @@ def test_keys_are_readable_only_by_alertmanager_and_a_second_converge_changes_no
     assert watch.cli.json("converge")["changes"] == []
 
 
-@pytest.mark.gate
 def test_a_trial_reports_for_each_channel_whether_it_was_accepted(watch: Watch) -> None:
     every = {"pagerduty", "opsgenie", "slack", "mail", "webhook", "heartbeat", *watch.teams}
     result = watch.cli.json("notify", "test")

@@ -8,7 +8,7 @@ import pytest
 from primetime.drivers.nspawn import leftovers
 from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def test_fifty_hosts_start_at_once_and_are_removed_completely() -> None:

@@ -7,13 +7,13 @@ import pytest
 
 from primetime.drivers.ssh.on_server import STATE
 from tests.conftest import Cli
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.docs.shown_output import assert_shown
 from tests.support.hosts.company_servers import PORT, SECOND, company
 from tests.support.slipping_team import FILE, TeamWalk
 from tests.support.team import commit, new_key
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 PREFIX, KEYS = "10.47.179", "~ops/.ssh/authorized_keys"
 
@@ -28,7 +28,7 @@ class OnServers(TeamWalk):
             "operators": {"first": (servers.folder / "key.pub").read_text().strip(), "former": new_key(folder / "key")},
             "groups": {"box": {"roles": ["base"], "memory_mb": 256, "hosts": self.hosts}},
         }
-        super().__init__(folder, data, random.Random(rotation.seed))
+        super().__init__(folder, data, random.Random(seeds.seed))
 
     def run(self, clone, line):
         done = Cli(clone / FILE).run(*line.split(), check=False)

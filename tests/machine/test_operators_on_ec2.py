@@ -17,7 +17,7 @@ from tests.support.aws.company import ZONES, company
 from tests.support.aws.moto_server import OWN, REGION, Moto
 from tests.support.team import Person, new_key
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME, PREFIX = "test-own-keys", "10.47.184"
 LOCAL = f"""name: test-own-keys-host

@@ -14,7 +14,7 @@ from tests.support.project_deploys import HEAD
 from tests.support.projects import Project
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 DEPLOYS, ROLE = REPO / "tests/deploys", "roles/trial/deploy.py"
 TOPOLOGY = """name: test-ordinary

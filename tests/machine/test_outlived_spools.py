@@ -13,7 +13,7 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.servers.collector_server import event
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """
 name: test-outlived

@@ -10,7 +10,7 @@ from tests.support.apt_repository import Repository
 from tests.support.hosts import apt_sources
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """name: test-packages
 provider: nspawn

@@ -28,7 +28,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 HOSTS = WATCH, DATA = ["watch-1", "data-1"]
 TOPOLOGY = {

@@ -16,7 +16,7 @@ from primetime.drivers.nspawn import leftovers
 from tests.support import counter_role
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 ROLE = "tally"
 DEPLOY = f"roles/{ROLE}/deploy.py"

@@ -13,7 +13,7 @@ from primetime.core.paths import REPO, cache
 from tests.support.podman import LIMITS, with_base
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 FOLDER = "/builds/show"
 

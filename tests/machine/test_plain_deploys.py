@@ -15,7 +15,7 @@ from tests.support.projects import Project
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import simulated_ec2
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PAGE = "docs/develop/pyinfra.md"
 ON_EC2 = f"""\

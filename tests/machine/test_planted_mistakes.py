@@ -7,9 +7,8 @@ import pytest
 from primetime.core.paths import REPO
 from tests.support.planted_mistakes import FOUND_BY_CHECK, FOUND_BY_VALIDATE, write_role
 from tests.support.projects import Project
-from tests.support.rotation import rotating
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 VALIDATE = "primetime validate broker --on bookworm --junit report.xml -q --name test-pm"
 
@@ -19,7 +18,6 @@ def project(tmp_path):
     return Project(tmp_path, REPO / "bin")
 
 
-@pytest.mark.gate
 def test_the_role_without_a_mistake_passes_without_a_note(project):
     write_role(project)
     project.shell("primetime check")
@@ -33,7 +31,7 @@ def test_check_names_the_cause(project, name):
     assert mistake.cause in output
 
 
-@pytest.mark.parametrize("name", rotating("mistakes", list(FOUND_BY_VALIDATE), 4))
+@pytest.mark.parametrize("name", FOUND_BY_VALIDATE)
 def test_validate_names_the_cause_in_its_output_and_its_report(project, name):
     write_role(project, mistake := FOUND_BY_VALIDATE[name])
     print(output := project.shell(f"{VALIDATE}{list(FOUND_BY_VALIDATE).index(name)}", mistake.code).stdout)

@@ -30,7 +30,7 @@ from tests.support.qemu import ec2_guest
 from tests.support.qemu.guest import Guest
 from tests.support.simulated_ec2.hooks import acting
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-qemu"
 TOPOLOGY = f"""\

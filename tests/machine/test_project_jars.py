@@ -9,7 +9,7 @@ import pytest
 from primetime.artifacts import jar_pins
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 OTHER = "3.8.6"
 TOPOLOGY = """

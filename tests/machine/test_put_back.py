@@ -22,7 +22,7 @@ from tests.support.projects import Project
 from tests.support.servers.collector_server import event
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-put-back"
 NODES = ("edge-1", "edge-2", "box-1")

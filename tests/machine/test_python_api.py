@@ -13,7 +13,7 @@ from primetime.drivers.nspawn import leftovers
 from primetime.inventory.providers import driver_for
 from tests.conftest import Cli
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-api

@@ -26,7 +26,7 @@ from tests.support.hosts.steady_phones import sending
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PREFIX, VIRTUAL = "10.47.185", "redis-2"
 BOOT = "cat /proc/sys/kernel/random/boot_id"

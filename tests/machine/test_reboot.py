@@ -8,11 +8,10 @@ from primetime.inventory.providers import driver_for
 from primetime.project.role_matrix.hosts import BUILT_IN_ROLES, host_of, topology
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli
-from tests.support.rotation import share
 from tests.support.simulated_ec2 import cloud_image, hypervisor
 from tests.support.simulated_ec2.cluster import Cluster
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 RELEASE = "trixie"
 # The cached packages of local hosts leave out what their own image has, and the cloud image lacks.
@@ -28,8 +27,7 @@ def test_these_hosts_have_every_role_that_can_be_installed_here():
     assert set(BUILT_IN_ROLES) - present == {"jenkins"}
 
 
-@pytest.mark.independent
-@pytest.mark.parametrize("role", share("roles to reboot", ROLES))
+@pytest.mark.parametrize("role", ROLES)
 def test_a_role_passes_after_a_reboot(role, tmp_path, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     data, cli = topology(role, RELEASE, "test-reboot"), Cli(tmp_path / "test-reboot.yml")

@@ -5,7 +5,7 @@ import pytest
 from tests.conftest import Cli
 from tests.support.released_surface import RECORDED, assert_session_is_kept
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 
 def test_a_recorded_session_has_the_same_results(tmp_path, monkeypatch):

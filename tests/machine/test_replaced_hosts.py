@@ -12,7 +12,7 @@ from primetime.providers.local.replacement import LocalMachines
 from primetime.topology import load
 from tests.support.hosts.edited_cluster import Edited
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = {
     **{"name": "test-replaced", "provider": "nspawn", "image": "bookworm", "shows": ["quiz"], "partial": True},

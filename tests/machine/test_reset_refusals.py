@@ -13,7 +13,7 @@ from primetime.inventory.providers import driver_for
 from primetime.topology import load
 from tests.conftest import Cli
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TEXT = (
     "name: {name}\nprovider: nspawn\nimage: bookworm\nshows: [quiz]\npartial: true\n"

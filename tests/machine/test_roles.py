@@ -15,19 +15,17 @@ from primetime.drivers.nspawn.images import RELEASES
 from primetime.project.role_matrix.case import STEPS
 from primetime.project.role_matrix.hosts import BUILT_IN_ROLES as EVERY
 from primetime.project.role_matrix.hosts import WHEN_NAMED
-from tests.support.rotation import rotating
 
 HOSTS = [role for role in EVERY if role not in WHEN_NAMED]
 SELDOM = ["nagios", "collectd"]  # much to install, and off unless a topology asks: where there is time
-ON_NEWER = rotating("roles", HOSTS, 4)  # test_like_ubuntu.py has all of them on one host of Debian 13
+ON_NEWER = ["collector", "warehouse"]  # test_like_ubuntu.py has all of them on one host of Debian 13
 NAME = "test"  # of its networks, so that a `validate` on this machine is not touched
 
 
-@pytest.mark.independent
 @pytest.mark.parametrize(
     ("release", "role"),
     [
-        pytest.param(release, role, marks=pytest.mark.long if release != RELEASES[0] or role in SELDOM else ())
+        pytest.param(release, role, marks=pytest.mark.release if release != RELEASES[0] or role in SELDOM else ())
         for release in RELEASES
         for role in (HOSTS if release == RELEASES[0] else ON_NEWER)
     ],

@@ -10,7 +10,7 @@ from primetime.core.ssh.config import key_pair
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 STAYS, LEAVES = (key_pair(Ed25519PrivateKey.generate(), "laptop")[1].strip() for _ in range(2))
 TOPOLOGY = f"""\

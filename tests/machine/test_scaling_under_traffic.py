@@ -29,7 +29,7 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.hooks import ENDING, SERVING
 from tests.support.simulated_ec2.instances import PIN, simulated_ec2
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-simec2-traffic"
 SHOW = "rehearsal"

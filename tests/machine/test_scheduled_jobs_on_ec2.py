@@ -25,7 +25,7 @@ from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import SimulatedEc2, simulated_ec2
 from tests.support.simulated_ec2.network import AWS
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 NAME, DOMAIN, BUCKET = "test-scheduled", "vote.internal", "company-backups"
 TOPOLOGY = f"""\

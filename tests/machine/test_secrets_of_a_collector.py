@@ -15,7 +15,7 @@ from tests.conftest import Cli
 from tests.support.first_show.steps import SITE, issue_certificate
 from tests.support.guarded_cluster import KEY
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 NAME, NODE = "test-kept-secrets", "edge-1"
 SETTINGS = {"collector_certificate": "given", "collector_names": [SITE], "collector_plain": False}

@@ -26,7 +26,7 @@ from tests.conftest import Cli
 from tests.support.hosts.hidden import Processes, Search, forms
 from tests.support.waiting import stretch
 
-pytestmark = [pytest.mark.gate, pytest.mark.long]  # tests/cluster/test_secrets.py is the quick look
+pytestmark = pytest.mark.release  # tests/cluster/test_secrets.py is the quick look
 
 TOPOLOGY = """\
 name: test-hidden

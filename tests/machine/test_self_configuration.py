@@ -33,7 +33,7 @@ from tests.support.simulated_ec2.hooks import ENDING, SERVING
 from tests.support.simulated_ec2.instances import PIN, simulated_ec2
 from tests.support.waiting import stretch
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = "test-simec2"
 GROUP = f"{NAME}-collector"

@@ -94,8 +94,8 @@ def prepared(roles, folders):
     scope="class",
     params=[
         pytest.param(SMALL, id="small"),
-        pytest.param(EVERY, id="all_roles", marks=pytest.mark.long),
-        pytest.param(WITH_JENKINS, id="jenkins", marks=pytest.mark.long),
+        pytest.param(EVERY, id="all_roles", marks=pytest.mark.release),
+        pytest.param(WITH_JENKINS, id="jenkins", marks=pytest.mark.release),
     ],
 )
 def site(request, tmp_path_factory):
@@ -178,7 +178,7 @@ class TestFromClaimToPurge:
         assert site.past.run("sysctl -n net.ipv4.tcp_max_syn_backlog") == "1024"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("history")
 def test_a_server_of_version_0_3_0_gets_its_settings_back(tmp_path_factory):
     with prepared(["collector", "redis"], tmp_path_factory) as site:

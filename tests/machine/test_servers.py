@@ -27,7 +27,7 @@ from tests.support.hosts.company_servers import FIRST, GATE, SECOND, STOP_SSHD, 
 from tests.support.removal import foreign_things
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PAGE, NAME, PREFIX = "docs/hosts/servers.md", "test-racks", "10.47.182"
 START, INSPECT, DOWN, PURGE = (block.commands for block in typed(PAGE))

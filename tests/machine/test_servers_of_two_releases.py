@@ -9,7 +9,7 @@ from primetime.core.paths import REPO
 from tests.support.hosts.company_servers import FIRST, PORT, SECOND, Company, company
 from tests.support.hosts.edited_cluster import Edited
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 NAME, PREFIX = "test-two-releases", "10.47.172"
 PAUSED = "systemctl is-active primetime-redis primetime-app-web || true"

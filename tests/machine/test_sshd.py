@@ -5,7 +5,7 @@ import pytest
 from roles.base.sshd import DROP_IN
 from tests.conftest import Cli
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-sshd

@@ -13,7 +13,7 @@ from primetime.workflows.control.cluster_control import ClusterControl
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 NAME = "test-stage-disk"
 NODE = "collector-1"

@@ -16,7 +16,7 @@ from tests.support.hosts.company_servers import FIRST, GATE, SECOND, STOP_SSHD, 
 from tests.support.team import Person, commit, git, new_key
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 NAME, PREFIX, KEYS = "test-team", "10.47.183", "~ops/.ssh/authorized_keys"
 TOPOLOGY = {

@@ -17,7 +17,7 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-votes

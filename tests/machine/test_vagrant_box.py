@@ -18,7 +18,7 @@ from tests.support.hosts import small_demo
 from tests.support.qemu import control_machine
 from tests.support.qemu.libvirt import Libvirt, libvirt, login_script
 
-pytestmark = [pytest.mark.long, pytest.mark.random_order(disabled=True)]
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PAGE = "http://127.0.0.1:8300"
 HIDDEN = "a-password-of-the-laptop"

@@ -18,7 +18,7 @@ from primetime.providers.doctor import prerequisites
 from tests.support.qemu import own_boxes
 from tests.support.qemu.libvirt import public_key
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("qemu-img", "debugfs")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("qemu-img", "debugfs")]
 
 OVF, VBOX = "{http://schemas.dmtf.org/ovf/envelope/1}", "{http://www.virtualbox.org/ovf/machine}"
 # The user nobody gets a range of ids, in a copy of /etc that only this process sees.

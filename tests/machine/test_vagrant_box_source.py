@@ -9,7 +9,7 @@ from tests.support.qemu import own_boxes
 from tests.support.qemu.libvirt import libvirt, public_key
 from tests.support.qemu.own_boxes import CATALOG
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("qemu-img", "jq")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("qemu-img", "jq")]
 
 STOP_WITH_THE_BOX = """
 require "vagrant-libvirt/action/handle_box_image"

@@ -12,7 +12,7 @@ from tests.support import installed
 from tests.support.checkouts import checkout
 from tests.support.hosts.vagrant_cli import VagrantCli, gone
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 RELEASE = "ac9be9c3"  # 0.8.0, the last one with two state folders
 NAME = f"test-vagrant-own-{os.getpid()}"

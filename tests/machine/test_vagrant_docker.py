@@ -20,7 +20,7 @@ from tests.support.qemu import own_boxes
 from tests.support.stage_page import press, text
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 FEW = "--updates 2000"
 

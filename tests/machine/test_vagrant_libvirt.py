@@ -14,7 +14,7 @@ from tests.support.qemu import control_machine, image
 from tests.support.qemu.libvirt import libvirt, login_script
 from tests.support.servers import time_server
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 GATEWAY = small_demo.NETWORK.replace("0/24", "1")
 # The packages of the roles are installed beforehand, which emulation would make slow. Their services are off.

@@ -29,7 +29,7 @@ from tests.support.docs.documented import block_with
 from tests.support.hosts.vagrant_cli import VagrantCli, gone
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NAME = f"test-vagrant-{os.getpid()}"
 TOPOLOGY = f"""name: {NAME}
@@ -237,7 +237,6 @@ def test_both_tools_take_turns_on_one_cluster(tmp_path: Path) -> None:
         assert (set(cli.states().values()), gone(name)) == ({"not_created"}, [])
 
 
-@pytest.mark.gate
 def test_the_commands_of_the_manual_give_the_shipped_demo_and_leave_nothing(tmp_path: Path) -> None:
     name = f"test-vagrant-manual-{os.getpid()}"
     own = f"name: {name}\nnetwork: {network.free_subnet(name)}"

@@ -16,7 +16,7 @@ from tests.support.hosts import small_demo
 from tests.support.qemu import own_boxes
 from tests.support.qemu.libvirt import libvirt, public_key
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 INSTALLED = "/opt/primetime-demo/primetime/vm/provision.sh"
 EMULATED_ARM = """Vagrant.configure("2") do |config|

@@ -20,7 +20,7 @@ from primetime.providers.doctor.leftovers import list_leftovers
 from tests.support.projects import Project
 from tests.support.waiting import stretch, wait_for
 
-pytestmark = pytest.mark.long  # tests/machine/test_roles.py is the quick look
+pytestmark = pytest.mark.release  # tests/machine/test_roles.py is the quick look
 
 NAME = "test"
 
@@ -103,7 +103,6 @@ def defective(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[int, d
 
 
 @pytest.mark.parametrize("step", DEFECTS)
-@pytest.mark.gate
 def test_a_planted_defect_is_reported(defective: tuple[int, dict[str, Any]], step: str) -> None:
     defect = DEFECTS[step]
     messages = {each["name"]: each["said"] for each in defective[1][defect.role]["steps"]}

@@ -25,7 +25,7 @@ FILES = {
 }
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_file_that_the_bundle_lacks_fails_the_role_until_it_is_declared(tmp_path):
     def validate():
         words = ["validate", "packed", "--on", "trixie", "--removal", "none", "--name", "test-pack"]

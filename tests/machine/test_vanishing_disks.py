@@ -17,7 +17,7 @@ from roles.base.disk import units_after_disk
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 TOPOLOGY = """\
 name: test-disks

@@ -4,8 +4,6 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
-
 from primetime.core.paths import REPO
 from tests.support.suite.capabilities import require
 
@@ -21,14 +19,14 @@ RELEASES = {
     "0.9.0": "e5f9570b",
     "0.10.0": "f62b1ad3",
     "0.11.0": "b67d5e06",
+    "0.12.0": "8526dde9",
 }
-*_OLDER, LAST_RELEASE = RELEASES
-UPGRADES = [*_OLDER, pytest.param(LAST_RELEASE, marks=pytest.mark.gate)]
+*_, LAST_RELEASE = RELEASES
 
 
-def upgrades_since(version: str) -> list[object]:
-    """The cases of UPGRADES for this release and the later ones."""
-    return list(UPGRADES[list(RELEASES).index(version) :])
+def upgrades_since(version: str) -> list[str]:
+    """This release and the later ones."""
+    return list(RELEASES)[list(RELEASES).index(version) :]
 
 
 def checkout(folder: Path, revision: str = "HEAD") -> Path:

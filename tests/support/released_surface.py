@@ -22,7 +22,7 @@ from primetime.core.paths import REPO, child_environment
 from primetime.core.terminal.console import Console
 from tests.support.slow_rehearsals import untimed
 
-RECORDED = REPO / "tests" / "unit" / "recorded" / "0.11.0"
+RECORDED = REPO / "tests" / "unit" / "recorded" / "0.12.0"
 WORDS = {None: "{}", "?": "[{}]", "*": "[{}...]", "...": "[{}...]", "+": "{}..."}
 
 

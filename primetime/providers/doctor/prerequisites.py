@@ -70,6 +70,12 @@ TEST = {
     "certutil": "libnss3-tools",
     "ruby": "ruby",
 }
+BOX_BUILDER = {
+    **{name: name for name in ("genimage", "fakeroot", "jq", "arch-test")},
+    "mkdosfs": "dosfstools",
+    "mcopy": "mtools",
+    "newuidmap": "uidmap",
+}
 TEST_RELEASE = {
     **TEST,
     "sqlite3": "sqlite3",
@@ -80,15 +86,6 @@ TEST_RELEASE = {
     "firefox-esr": "firefox-esr",
     "WebKitWebDriver": "webkit2gtk-driver",
     "Xvfb": "xvfb",
-}
-BOX_BUILDER = {
-    **{name: name for name in ("genimage", "fakeroot", "jq", "arch-test")},
-    "mkdosfs": "dosfstools",
-    "mcopy": "mtools",
-    "newuidmap": "uidmap",
-}
-TEST_ALL = {
-    **TEST_RELEASE,
     "prometheus-blackbox-exporter": "prometheus-blackbox-exporter",
     **BOX_BUILDER,
     "pipx": "pipx",
@@ -120,7 +117,7 @@ TEST_MODULES = {
     "/usr/share/psqlodbc/odbcinst.ini.template": "odbc-postgresql",
     "/lib/systemd/systemd-journal-remote": "systemd-journal-remote",
 }
-TEST_ALL_MODULES = {**TEST_MODULES, "/usr/share/doc/libclang-rt-22-dev": "libclang-rt-22-dev"}  # its files' paths vary
+TEST_RELEASE_MODULES = {**TEST_MODULES, "/usr/share/doc/libclang-rt-22-dev": "libclang-rt-22-dev"}  # paths in it vary
 
 
 def missing(commands: dict[str, str], files: dict[str, str] | None = None) -> list[str]:

@@ -8,7 +8,7 @@ from tests.checks.walk import Walked, cases, names_exactly, until, whole
 from tests.conftest import Cli
 from tests.fault.store import Store
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture(scope="module")

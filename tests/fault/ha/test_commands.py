@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 DRILL = """Feature: A small burst
   Scenario: a question is asked

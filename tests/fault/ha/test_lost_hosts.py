@@ -15,7 +15,7 @@ from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store
 from tests.support.waiting import wait_for, wait_for_recovery
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 HOST_LOST_S = 60  # until every region answers again
 REPLACED_S = 1800.0  # a new host is made and converged meanwhile

@@ -17,7 +17,7 @@ from tests.support.checkouts import checkout
 from tests.support.hosts.bursts import Bursts
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.independent]
+pytestmark = pytest.mark.release
 
 STORES = ["store-1", "store-2"]
 HOSTS = [*STORES, "third-1"]

@@ -90,10 +90,9 @@ def die_after_write(number: int, command: Callable[[], object]) -> None:
 
 
 def each_write(most: int, sample: Collection[int]) -> list[Any]:
-    """Parameters for `die_after_write`. Those outside the sample are marked as long."""
+    """Parameters for `die_after_write`. Those outside the sample run only before a release."""
     return [
-        pytest.param(number, marks=() if number in sample else (pytest.mark.long, pytest.mark.independent))
-        for number in range(1, most + 1)
+        pytest.param(number, marks=() if number in sample else pytest.mark.release) for number in range(1, most + 1)
     ]
 
 

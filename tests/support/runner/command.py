@@ -31,9 +31,8 @@ from tests.support.runner import (
 )
 from tests.support.runner.selection import (
     LOCAL,
-    describe_selection,
     group_folder,
-    is_whole,
+    is_whole_release,
     left_out,
     named_paths,
     pytest_arguments,
@@ -63,14 +62,12 @@ ALONE = (
 def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.lint:
         return _lint(console)
-    if arguments.release and not gate_clone.is_clone(REPO):
+    if is_whole_release(arguments) and not gate_clone.is_clone(REPO):
         return gate_clone.run_in_clone(REPO, arguments, console)
     needs_hosts = not {*selected_groups(arguments)} <= {*LOCAL}
     with _machine_for_hosts(arguments, console) if needs_hosts else nullcontext():
         if not needs_hosts and selected_shards(arguments) != ["quick"] and "wire" in selected_groups(arguments):
             _try_to_install(arguments, console)
-        if arguments.all and is_whole(arguments) and _lint(console):
-            return 1
         return _suite(arguments, console)
 
 
@@ -87,10 +84,10 @@ def _machine_for_hosts(arguments: argparse.Namespace, console: Console) -> Itera
 
 
 def _missing_packages(arguments: argparse.Namespace) -> list[str]:
-    if arguments.all:
-        tables = [prerequisites.TEST_ALL, prerequisites.TEST_ALL_MODULES]
+    if selects_slow_tests(arguments):
+        tables = [prerequisites.TEST_RELEASE, prerequisites.TEST_RELEASE_MODULES]
     else:
-        tables = [prerequisites.TEST_RELEASE if arguments.release else prerequisites.TEST, prerequisites.TEST_MODULES]
+        tables = [prerequisites.TEST, prerequisites.TEST_MODULES]
     paths = [path for path in named_paths(arguments) if path.is_relative_to(REPO / "tests") and path.exists()]
     if paths:
         files = [file for path in paths for file in (path.rglob("test_*.py") if path.is_dir() else [path])]
@@ -121,41 +118,37 @@ def _fetch(console: Console) -> None:
 def _suite(arguments: argparse.Namespace, console: Console) -> int:
     if selected_groups(arguments) != ["unit"]:
         _fetch(console)
-    selection = describe_selection(arguments)
-    unfinished = suite_record.find_unfinished(selection) if arguments.resume else None
-    seed = _choose_seed(arguments, unfinished)
-    record = suite_record.new_run(selection, seed)
+    seed = arguments.seed or _choose_seed(arguments)
+    record = suite_record.new_run()
     factor = arguments.time_factor or suite_speed.measure_time_factor()
     console.print(f"seed {seed}, time factor {factor:g}, results in {record}")
     options = [*_options(arguments), f"--seed={seed}", f"--record={record}", f"--time-factor={factor}"]
-    options += [f"--resume={unfinished}"] if unfinished else []
     try:
-        if arguments.release:
+        if is_whole_release(arguments):
             return _run_gate(arguments, options, record, console)
         return _print_totals(arguments, record, _run_tests(arguments, options), console)
     except KeyboardInterrupt:
-        return console.fail("interrupted", "" if arguments.release else "add --resume to continue", 130)
+        return console.fail("interrupted", "", 130)
 
 
-def _choose_seed(arguments: argparse.Namespace, unfinished: Path | None) -> str:
-    """Only the slow tier draws new cases, so that the result of a merge or a release does not depend on luck."""
-    if unfinished:
-        return suite_record.read_seed(unfinished)
-    return arguments.seed or (str(secrets.randbelow(1_000_000)) if arguments.all else USUAL_SEED)
+def _choose_seed(arguments: argparse.Namespace) -> str:
+    """Only slow tests draw new cases, so that the result of a merge does not depend on luck."""
+    return str(secrets.randbelow(1_000_000)) if selects_slow_tests(arguments) else USUAL_SEED
 
 
 def _run_tests(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
-    if codes := _run_selection(arguments, options):
-        return codes
+    if words := pytest_arguments(arguments):
+        return {"the selection": _run_single_lane([*options, *words])}
+    codes: dict[str, int] = {}
     for groups in _list_turns(arguments):
         codes |= _run_lanes(arguments, options, groups)
     return codes
 
 
 def _list_turns(arguments: argparse.Namespace) -> list[list[str]]:
-    """The groups that run together. Beside hosts, other servers can wait seconds for a core, and fail the gate."""
+    """The groups that run together. Beside hosts, other servers can wait seconds for a core, and time out."""
     groups = selected_groups(arguments)
-    if not arguments.release:
+    if not selects_slow_tests(arguments):
         return [groups]
     local = [group for group in groups if group in LOCAL]
     on_hosts = [group for group in groups if group not in LOCAL]
@@ -173,8 +166,7 @@ def _run_gate(arguments: argparse.Namespace, options: list[str], record: Path, c
     for line in suite_verdict.list_findings(record, repeated):
         console.print(line)
     exit_code = _print_totals(arguments, record, codes, console)
-    if is_whole(arguments):
-        console.print(suite_verdict.describe_verdict(record, exit_code, (time.monotonic() - began) / 60))
+    console.print(suite_verdict.describe_verdict(record, exit_code, (time.monotonic() - began) / 60))
     return exit_code
 
 
@@ -184,16 +176,9 @@ def _print_totals(arguments: argparse.Namespace, record: Path, codes: dict[str, 
     failures = {names: code for names, code in codes.items() if code not in (0, NOTHING_CHOSEN)}
     for names, code in failures.items():  # repeated at the end, where it is not lost in the output of other groups
         console.print_error(f"primetime: tests failed in {names}: see above (pytest exit code {code})")
-    if arguments.release:
-        console.print("left out: the tests of .ci/run, and the other slow tests (test --all)")
-    elif arguments.minutes:
-        console.print("left out: any files that did not fit into the time")
-    else:
-        console.print(left_out(selected_shards(arguments), arguments.all))
-    if totals["passed earlier"]:
-        console.print(f"not repeated: {totals['passed earlier']} that had passed before --resume")
+    console.print(left_out(selected_shards(arguments), arguments.release))
     if totals["pending"]:
-        console.print(f"not reached: {totals['pending']}" + ("" if arguments.release else "; continue with --resume"))
+        console.print(f"not reached: {totals['pending']}")
     if has_skipped := selects_slow_tests(arguments) and totals["skipped"]:
         console.print_error("primetime: skipped tests have not passed")
     console.print(f"{totals['passed']} passed, {totals['failed']} failed, {totals['skipped']} skipped")
@@ -201,17 +186,6 @@ def _print_totals(arguments: argparse.Namespace, record: Path, codes: dict[str, 
         return max(codes.values())
     is_incomplete = totals["pending"] or totals["failed"] or has_skipped
     return max([1 if is_incomplete else 0, *map(abs, failures.values())])
-
-
-def _run_selection(arguments: argparse.Namespace, options: list[str]) -> dict[str, int]:
-    """Run one pytest for the arguments after `--`, or for --minutes. Does nothing without them."""
-    words = pytest_arguments(arguments)
-    if arguments.minutes:
-        words = [
-            *_report(arguments, "oldest"),
-            *(words or (str(group_folder(group)) for group in selected_groups(arguments))),
-        ]
-    return {"the selection": _run_single_lane([*options, *words])} if words else {}
 
 
 def _lint(console: Console) -> int:
@@ -282,12 +256,10 @@ def _lanes(wanted: Sequence[str]) -> dict[str, list[str]]:
 
 def _options(arguments: argparse.Namespace) -> list[str]:
     options = [f"--shard={shard}" for shard in selected_shards(arguments)]
-    options += ["--all"] if arguments.all else []
     options += ["--release"] if arguments.release else []
     options += (
         ["--require-capabilities"] if selects_slow_tests(arguments) or "hosts" in selected_shards(arguments) else []
     )
-    options += [f"--minutes={arguments.minutes}"] if arguments.minutes else []
     if arguments.random is not None:
         # the tests of a module share hosts, so they stay together
         seed = arguments.random or str(secrets.randbelow(1_000_000))

@@ -15,7 +15,6 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import cache
 from primetime.core.terminal.console import Console
 from primetime.core.tool_environment import tool_environment
-from tests.support.runner.selection import is_whole
 
 _IN_CLONE = "PRIMETIME_GATE_CLONE"
 _PASSED_CI = "passed-ci"  # the file in which .ci/run notes the commit that has passed it
@@ -30,8 +29,7 @@ def run_in_clone(repository: Path, arguments: argparse.Namespace, console: Conso
     if not (repository / ".git").exists() or not shutil.which("git"):
         raise UsageError("--release tests a commit", hint="run it in a git clone with the whole history")
     commit = _git(repository, "rev-parse", "HEAD")
-    if is_whole(arguments):
-        _require_passed_ci(repository, commit)
+    _require_passed_ci(repository, commit)
     console.print(f"release gate for commit {commit[:8]}")
     if _git(repository, "status", "--porcelain"):
         console.print_error("primetime: uncommitted changes are not tested")
@@ -70,12 +68,11 @@ def _remove_clone(link: Path) -> None:
 
 
 def _options(arguments: argparse.Namespace) -> list[str]:
-    options = [f"--{name}={value}" for name in ("shard", "group") for value in getattr(arguments, name) or ()]
-    options += [f"--seed={arguments.seed}"] if arguments.seed else []
+    options = [f"--seed={arguments.seed}"] if arguments.seed else []
     options += [f"--time-factor={arguments.time_factor}"] if arguments.time_factor else []
     options += [f"--junit={Path(arguments.junit).absolute()}"] if arguments.junit else []
     options += [] if arguments.random is None else [f"--random={arguments.random}"]
-    return [*options, *arguments.pytest]
+    return options
 
 
 def _run(clone: Path, options: Sequence[str]) -> int:

@@ -5,26 +5,30 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
-from primetime.cli.test import GROUPS, SHARDS
+from primetime.cli.test import GROUPS
 from primetime.core.paths import REPO
 from tests.support.runner import suite_record
+from tests.support.suite.shards import BEFORE_A_RELEASE
 
 # These start servers on this machine; the others only create hosts.
 LOCAL = ("wire", "unit")
+_LOCAL_SHARDS = ("quick", "services", "slow-services")
+# The command of each run, and its shards.
+RUNS = {
+    "test": ("quick",),
+    "test --shard services": ("services",),
+    "test --hosts": ("hosts",),
+    "test --release": tuple(shard for shard in BEFORE_A_RELEASE if shard != "vms"),
+    "test --shard vms": ("vms",),
+}
 
 
-def is_whole(arguments: argparse.Namespace) -> bool:
-    return not (arguments.shard or arguments.group or arguments.pytest or arguments.minutes)
-
-
-def describe_selection(arguments: argparse.Namespace) -> str:
-    """A text that is equal for two runs of the same tests in the same checkout."""
-    tier = [arguments.all, arguments.release, arguments.seed]
-    return repr([REPO, tier, selected_shards(arguments), selected_groups(arguments), pytest_arguments(arguments)])
+def is_whole_release(arguments: argparse.Namespace) -> bool:
+    return arguments.release and not (arguments.shard or arguments.group or arguments.pytest)
 
 
 def selects_slow_tests(arguments: argparse.Namespace) -> bool:
-    return bool(arguments.all or arguments.release)
+    return arguments.release or any(shard in BEFORE_A_RELEASE for shard in selected_shards(arguments))
 
 
 def pytest_arguments(arguments: argparse.Namespace) -> list[str]:
@@ -56,27 +60,18 @@ def selected_shards(arguments: argparse.Namespace) -> list[str]:
     named = [*(arguments.shard or ()), *(["hosts"] if arguments.hosts else ())]
     if named or _named_groups(arguments):
         return named
-    if not selects_slow_tests(arguments):
-        return ["quick"]
-    return [shard for shard in SHARDS if shard != "vms" or arguments.release or arguments.minutes]
+    return list(RUNS["test --release" if arguments.release else "test"])
 
 
 def selected_groups(arguments: argparse.Namespace) -> list[str]:
     """The groups that can have selected tests."""
-    is_local = {shard in ("quick", "services") for shard in selected_shards(arguments)}
+    is_local = {shard in _LOCAL_SHARDS for shard in selected_shards(arguments)}
     return _named_groups(arguments) or [group for group in GROUPS if (group in LOCAL) in is_local]
 
 
 def left_out(shards: Sequence[str], has_slow_tests: bool) -> str:
-    """A line that names the tiers that a run of these shards does not cover."""
+    """A line that names the runs that these shards do not cover."""
     if not shards:
-        return "left out: tests that were not named" + ("" if has_slow_tests else ", and slow tests (test --all)")
-    if has_slow_tests:
-        return "left out: " + (", ".join(f"--shard {shard}" for shard in SHARDS if shard not in shards) or "no shard")
-    tiers = {
-        "quick": "quick tests (test)",
-        "services": "more tests without hosts (test --shard services)",
-        "hosts": "tests on hosts (test --hosts)",
-        "all": "slow tests (test --all)",
-    }
-    return "left out: " + ", ".join(text for shard, text in tiers.items() if shard not in shards)
+        return "left out: tests that were not named" + ("" if has_slow_tests else ", and slow tests (add --release)")
+    others = [command for command, its_shards in RUNS.items() if not {*its_shards} <= {*shards}]
+    return "left out: " + (", ".join(others) or "nothing")

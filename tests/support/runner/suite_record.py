@@ -1,13 +1,11 @@
-"""Results of the test suite, in a folder for each selection of tests.
+"""Results of the test suite.
 
-A run has a line for each result in RUN.jsonl, its seed in RUN.seed, the reports of its failures in RUN.txt, and the
+A run has a line for each result, with its seconds, in RUN.jsonl. The reports of its failures are in RUN.txt, and the
 recoveries that took longer than expected in RUN.slow.
 """
 
 import contextlib
-import hashlib
 import json
-import shutil
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -16,9 +14,8 @@ from typing import Any, Literal
 
 from primetime.core.paths import cache
 
-Outcome = Literal["pending", "passed", "failed", "failed critically", "skipped", "passed earlier"]
+Outcome = Literal["pending", "passed", "failed", "failed critically", "skipped"]
 CRITICAL: Outcome = "failed critically"
-PASSED: tuple[Outcome, ...] = ("passed", "passed earlier")
 KEPT_S = 30 * 86400
 
 
@@ -26,39 +23,18 @@ def folder() -> Path:
     return cache() / "test-results"
 
 
-def _folder_of(selection: str) -> Path:
-    return folder() / hashlib.sha256(selection.encode()).hexdigest()[:12]
-
-
-def new_run(selection: str, seed: str) -> Path:
-    """Create the files of a run, and delete old results."""
-    run = _folder_of(selection) / f"{time.time_ns()}.jsonl"
+def new_run() -> Path:
+    """Create the record of a run, and delete old results."""
+    run = folder() / f"{time.time_ns()}.jsonl"
     run.parent.mkdir(parents=True, exist_ok=True)
-    run.with_suffix(".seed").write_text(seed)
     run.touch()
-    for old in folder().iterdir():
-        if _is_old(old):
-            shutil.rmtree(old, ignore_errors=True)
-    for old in filter(_is_old, run.parent.iterdir()):
+    for old in filter(_is_old, folder().glob("*.*")):
         old.unlink(missing_ok=True)
     return run
 
 
 def _is_old(path: Path) -> bool:
     return time.time() - path.stat().st_mtime > KEPT_S
-
-
-def find_unfinished(selection: str) -> Path | None:
-    """The last run of this selection, unless all its tests have passed. A run without results does not count."""
-    runs = [run for run in _folder_of(selection).glob("*.jsonl") if run.stat().st_size]
-    last = max(runs, default=None)
-    if last is None or totals(last).keys() <= {*PASSED}:
-        return None
-    return last
-
-
-def read_seed(run: Path) -> str:
-    return run.with_suffix(".seed").read_text()
 
 
 def append(run: Path, tests: Iterable[str], outcome: Outcome, seconds: float = 0.0) -> None:

@@ -1,4 +1,4 @@
-"""Privileges and programs that tests need. Without them a test is skipped, or fails with `--hosts` and `--all`."""
+"""Privileges and programs that tests need. Without them a test is skipped, or fails with `--hosts` and `--release`."""
 
 import os
 import shutil
@@ -30,7 +30,7 @@ PROBES = {
     "repository": ("the .git folder of this checkout", "[ -e .git ] && git rev-parse HEAD"),
     "history": ("the history of this checkout", "[ -e .git ] && [ $(git rev-parse --is-shallow-repository) = false ]"),
 }
-PROGRAMS = {*prerequisites.TEST_ALL, "curl", "git", "java", "openssl", "ps", "systemd-analyze"}
+PROGRAMS = {*prerequisites.TEST_RELEASE, "curl", "git", "java", "openssl", "ps", "systemd-analyze"}
 
 
 def require(*names: str) -> None:
@@ -40,11 +40,10 @@ def require(*names: str) -> None:
             lacks(PROBES[name][0] if name in PROBES else f"the program {name}")
 
 
-def refuse_uninstalled(tier: str, *names: str) -> None:
-    """Fail if only a later tier installs one of these programs, because a fresh machine would never run the test."""
-    installed = {"gate": prerequisites.TEST_RELEASE, "extended": prerequisites.TEST_ALL}.get(tier, prerequisites.TEST)
-    if late := [name for name in names if name in prerequisites.TEST_ALL and name not in installed]:
-        pytest.fail(f"the tier {tier} does not install {', '.join(late)}: change the tables in prerequisites.py")
+def refuse_uninstalled(*names: str) -> None:
+    """Fail if only a release run installs one of these programs, because a fresh machine would never run the test."""
+    if late := [name for name in names if name in prerequisites.TEST_RELEASE and name not in prerequisites.TEST]:
+        pytest.fail(f".ci/run does not install {', '.join(late)}: mark the test `release`, or change prerequisites.py")
 
 
 def lacks(what: str) -> NoReturn:

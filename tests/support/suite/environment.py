@@ -6,7 +6,6 @@ from primetime.core.paths import HOME_VARIABLE
 from primetime.core.waiting import FACTOR_VARIABLE
 from tests.support import waiting
 from tests.support.runner.suite_speed import measure_time_factor
-from tests.support.suite import shards
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -24,9 +23,8 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item):
     """Give the factor to the tested commands too, except in the tests of .ci/run, which wait for time-outs."""
-    file = item.nodeid.partition("::")[0]
     with pytest.MonkeyPatch.context() as patch:
-        if shards.tier(file, {mark.name for mark in item.iter_markers()}) in ("gate", "extended"):
+        if item.get_closest_marker("release"):
             patch.setenv(FACTOR_VARIABLE, str(waiting.factor))
         return (yield)
 

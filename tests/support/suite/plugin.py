@@ -1,4 +1,4 @@
-"""The pytest side of `bin/primetime test`: selects shards, checks capabilities, records results and resumes."""
+"""The pytest side of `bin/primetime test`: selects shards, checks capabilities and records results."""
 
 import gc
 import warnings
@@ -9,46 +9,37 @@ from pathlib import Path
 import pytest
 
 from primetime.cli.test import SHARDS
-from tests.support import rotation, waiting
+from tests.support import seeds, waiting
 from tests.support.runner import suite_record
 from tests.support.runner.selection import left_out
-from tests.support.suite import capabilities, critical, durations, shards, sharing
-from tests.support.suite.oldest_first import OldestFirst
+from tests.support.suite import capabilities, critical, shards, sharing
 
-# Time limits of one test, which the time factor stretches.
-LONG_S = 5400  # if it is marked as long
-GATE_S = 1800  # with --release
+SLOW_TEST_S = 1800  # the time limit of one test with the mark `release`, which the time factor stretches
 NOT_REACHED = "not reached, because this step has failed: "
 FAILED_STEP = pytest.StashKey[str]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--all", "--everything", action="store_true", help="also the tests marked as long")
-    parser.addoption("--release", action="store_true", help="only the long tests that are marked as gate")
+    parser.addoption("--release", action="store_true", help="without --shard: also the tests with the mark release")
     parser.addoption(
         "--shard",
         action="append",
         choices=SHARDS,
         help="only this shard (default without paths: quick)",
     )
-    parser.addoption("--seed", default=rotation.seed, help="draw other random cases")
+    parser.addoption("--seed", default=seeds.seed, help="draw other random cases")
     parser.addoption("--require-capabilities", action="store_true", help="fail where a missing one would skip")
     parser.addoption("--record", type=Path, help="append each result to this file")
-    parser.addoption("--resume", type=Path, help="with --record: leave out what has passed in this record")
-    parser.addoption("--minutes", type=float, help="with --record: run the files whose last pass is oldest")
     parser.addoption("--claims", type=Path, help="share the tests with the other processes that have this folder")
     parser.addoption("--hidden", action="store_true", help="with --claims: leave the first tests to another process")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    rotation.seed = config.option.seed
-    has_slow_tests = config.option.all or config.option.release
-    if not (config.option.shard or has_slow_tests or config.args_source == config.ArgsSource.ARGS):
+    seeds.seed = config.option.seed
+    if not (config.option.shard or config.option.release or config.args_source == config.ArgsSource.ARGS):
         config.option.shard = ["quick"]
     if config.option.record:
         config.pluginmanager.register(Recorder(config))
-    if config.option.minutes:
-        config.pluginmanager.register(OldestFirst())
     if config.option.claims:
         config.pluginmanager.register(sharing.Sharer(config.option.claims, config.option.hidden))
 
@@ -58,38 +49,27 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if not (config.option.shard and collection_path.match("test_*.py")):
         return None
     file = str(collection_path.relative_to(config.rootpath))
-    marks = ["", "long", "costly", *(["quick"] if b"mark.quick" in collection_path.read_bytes() else [])]
+    marks = ["", "release", "merge", *(["quick"] if b"mark.quick" in collection_path.read_bytes() else [])]
     return all(shards.shard(file, [mark]) not in config.option.shard for mark in marks) or None
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    others = set()
+    wanted = config.option.shard or (SHARDS if config.option.release else shards.BEFORE_A_MERGE)
+    others = {item for item in items if shards.shard_of(item) not in wanted}
+    config.hook.pytest_deselected(items=list(others))
+    items[:] = [item for item in items if item not in others]
     for item in items:
-        marks = {mark.name for mark in item.iter_markers()}
-        shard = shards.shard(_file(item), marks)
-        if config.option.release:
-            item.add_marker(pytest.mark.timeout(waiting.stretch(GATE_S)))
-            is_in_tier = shards.tier(_file(item), marks) == "gate"
-        elif "long" in marks:
-            item.add_marker(pytest.mark.timeout(waiting.stretch(LONG_S)))
-            is_in_tier = config.option.all
-        else:
-            is_in_tier = True
-        if not is_in_tier or shard not in (config.option.shard or SHARDS):
-            others.add(item)
-    _deselect(config, items, others)
-    if hasattr(config, "workerinput") and getattr(config.option, "random_order_bucket", "") != "module":
-        files = sorted(durations.by_file(items).values(), key=durations.expected_s, reverse=True)
-        items[:] = [item for file in files for item in file]  # so that all of xdist's workers end together
+        if item.get_closest_marker("release"):
+            item.add_marker(pytest.mark.timeout(waiting.stretch(SLOW_TEST_S)))
     gc.freeze()  # so that no collection searches the imported modules again
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
     if step := item.parent.stash.get(FAILED_STEP, ""):
         pytest.skip(NOT_REACHED + step)
-    tier = shards.tier(_file(item), {mark.name for mark in item.iter_markers()})
     for mark in item.iter_markers("needs"):
-        capabilities.refuse_uninstalled(tier, *mark.args)
+        if shards.shard_of(item) in shards.BEFORE_A_MERGE:
+            capabilities.refuse_uninstalled(*mark.args)
         capabilities.require(*mark.args)
     if not shards.matches(_file(item), shards.LOCAL):
         capabilities.require("mount", "namespaces")
@@ -118,7 +98,7 @@ def _is_step_of_walk(item: pytest.Item) -> bool:
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     if config.option.shard and not config.option.record:
-        terminalreporter.write_line(left_out(config.option.shard, config.option.all))
+        terminalreporter.write_line(left_out(config.option.shard, config.option.release))
 
 
 class Recorder:
@@ -131,17 +111,7 @@ class Recorder:
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
-        """A file is repeated as a whole, since its tests may build on each other, unless they are `independent`."""
-        passed = suite_record.list_tests(config.option.resume, *suite_record.PASSED) if config.option.resume else set()
-        unfinished = {item.path for item in items if item.nodeid not in passed}
-        done = {
-            item
-            for item in items
-            if item.nodeid in passed and (item.path not in unfinished or item.get_closest_marker("independent"))
-        }
-        _deselect(config, items, done)
-        if self.worker in (None, "gw0") and not (config.option.collectonly or config.option.minutes):
-            suite_record.append(self.run, (item.nodeid for item in done), "passed earlier")
+        if self.worker in (None, "gw0") and not config.option.collectonly:
             suite_record.append(self.run, (item.nodeid for item in items), "pending")
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
@@ -173,8 +143,3 @@ class Recorder:
 
 def _file(item: pytest.Item) -> str:
     return suite_record.file_of(item.nodeid)
-
-
-def _deselect(config: pytest.Config, items: list[pytest.Item], others: set[pytest.Item]) -> None:
-    config.hook.pytest_deselected(items=list(others))
-    items[:] = [item for item in items if item not in others]

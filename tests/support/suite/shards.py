@@ -1,4 +1,4 @@
-"""Puts each test into exactly one tier, by its marks, and into one shard. Patterns are relative to tests/."""
+"""Puts each test into exactly one shard, by its folder and its marks. Patterns are relative to tests/."""
 
 from collections.abc import Collection
 from fnmatch import fnmatch
@@ -7,35 +7,35 @@ import pytest
 
 UNIT = ("unit/*",)
 LOCAL = (*UNIT, "wire/*")
-# The shards of tests with the mark `long`. The first match counts.
-SLOW = {
-    "services": LOCAL,
-    "vms": ("machine/*qemu*", "machine/test_vagrant_*", "machine/test_control_machines.py"),
+BEFORE_A_MERGE = ("quick", "services", "hosts")  # the shards of .ci/run
+# The shards of tests with the mark `release`. The first match counts.
+BEFORE_A_RELEASE = {
+    "slow-services": LOCAL,
+    "vms": (
+        *("machine/*qemu*", "machine/test_control_machines.py"),
+        *("machine/test_vagrant_*box*", "machine/test_vagrant_libvirt.py"),
+    ),
     "ec2": ("*ec2*", "machine/test_cloud_demo.py", "machine/test_scaling_*", "machine/test_self_configuration.py"),
-    "ha": ("*/test_upgrade*", "*/test_growth.py", "*/test_quorum.py"),
+    "ha": ("fault/ha/*", "*/test_upgrade*", "*/test_released_project.py", "*/test_first_show_on_servers.py"),
     "slow-checks": ("checks/*", "alerts/*"),
     "slow-faults": ("fault/*", "crash/*"),
     "slow-cluster": ("cluster/*",),
     "slow-machine": ("*",),
 }
-BEFORE_A_MERGE = ("quick", "services", "hosts")  # the shards of .ci/run
-
-
-def tier(file: str, marks: Collection[str]) -> str:
-    """The first run that has a test: plain `test` (quick), .ci/run (merge), the gate, or only `--all` (extended)."""
-    if "long" in marks:
-        return "gate" if "gate" in marks else "extended"
-    is_quick_by_default = matches(file, UNIT) and "costly" not in marks
-    return "quick" if is_quick_by_default or "quick" in marks else "merge"
 
 
 def shard(file: str, marks: Collection[str]) -> str:
-    first_run = tier(file, marks)
-    if first_run == "quick":
+    if "release" in marks:
+        return next(name for name, patterns in BEFORE_A_RELEASE.items() if matches(file, patterns))
+    is_quick_by_default = matches(file, UNIT) and "merge" not in marks
+    if is_quick_by_default or "quick" in marks:
         return "quick"
-    if first_run == "merge":
-        return "services" if matches(file, LOCAL) else "hosts"
-    return next(name for name, patterns in SLOW.items() if matches(file, patterns))
+    return "services" if matches(file, LOCAL) else "hosts"
+
+
+def shard_of(item: pytest.Item) -> str:
+    file = item.nodeid.partition("::")[0]
+    return shard(file, {mark.name for mark in item.iter_markers()})
 
 
 def matches(file: str, patterns: Collection[str]) -> bool:

@@ -1,4 +1,4 @@
-"""Lets several pytest processes share the tests on hosts: each takes the longest series that no other has taken.
+"""Lets several pytest processes share the tests on hosts: each takes the next series that no other has taken.
 
 Patterns are relative to tests/.
 """
@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.suite import durations, shards
+from tests.support.suite import shards
 
 DEMO = "demo"  # the series of all tests with this fixture
-# Tests that must not run beside each other. Each other file is a series of its own.
+# Tests that must not run beside each other, the longest series first. Each other file is a series of its own.
 SERIES = {
-    "vms": shards.SLOW["vms"],
+    "vms": shards.BEFORE_A_RELEASE["vms"],
     # Two cores carry only one cluster with three hosts of the store.
     "ha": (
         *("cluster/test_edits.py", "cluster/test_host_down.py", "cluster/test_long_evening.py"),
@@ -23,7 +23,7 @@ SERIES = {
     DEMO: (),
     # The others share a cluster, or names and addresses.
     "ec2": (
-        *shards.SLOW["ec2"],
+        *shards.BEFORE_A_RELEASE["ec2"],
         *("machine/test_apps_page.py", "machine/test_monitoring_follows.py"),
         *("machine/test_plain_deploys.py", "machine/test_reboot.py"),
     ),
@@ -32,6 +32,7 @@ SERIES = {
         *("machine/test_roles.py", "machine/test_validate.py", "machine/test_pipeline*"),
         *("*/test_container.py", "cluster/test_readme.py"),
     ),
+    "vagrant": ("machine/test_vagrant_*",),
     "driver": ("machine/test_nspawn_*",),
 }
 
@@ -67,7 +68,7 @@ class Sharer:
         for item in session.items:
             file = item.nodeid.partition("::")[0]
             found[series(file, DEMO in getattr(item, "fixturenames", ()))].append(item)
-        queue = sorted((name for name in found if found[name]), key=lambda name: -durations.expected_s(found[name]))
+        queue = [name for name in found if found[name]]
         for name in queue[self.is_hidden :]:
             if self._take(name):
                 run_series(session, found[name])

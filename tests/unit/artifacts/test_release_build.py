@@ -15,13 +15,13 @@ from primetime.core import architectures, notices
 from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import UsageError
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 NO_ROOT = "hosts need root"
 
 
 def with_npm(test):
-    return pytest.mark.long(pytest.mark.needs("npm")(test))
+    return pytest.mark.release(pytest.mark.needs("npm")(test))
 
 
 class App:

@@ -21,7 +21,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.providers import downloads
 from tests.support.wheels import publish
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 WHEEL = "rules-1-py3-none-any.whl"
 PROJECT = '[project]\nname = "shop"\nversion = "1"\nrequires-python = ">=3.11"\ndependencies = [%s]\n'

@@ -19,7 +19,7 @@ from primetime.storage.tables import erasures
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, reset_clock, restored
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 shows, viewers = st.sampled_from(SHOWS), st.sampled_from(["anna", "ben", "cleo", "dora", "emil"])
 
@@ -180,7 +180,7 @@ class History(RuleBasedStateMachine):
                 assert data_of(new) == self.backups[name] - self.erased
 
 
-@pytest.mark.parametrize("examples", [40, pytest.param(600, marks=pytest.mark.long)])
+@pytest.mark.parametrize("examples", [40, pytest.param(600, marks=pytest.mark.release)])
 def test_the_newest_good_state_restores_and_nothing_erased_returns(
     examples: int, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

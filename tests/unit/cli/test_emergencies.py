@@ -8,7 +8,7 @@ import pytest
 
 from primetime.core.paths import REPO
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 TOPOLOGY = """\
 name: test-emergency

@@ -18,9 +18,9 @@ from primetime.core.errors import UsageError
         ("role", "the roles are app, "),
         ("package", "the setting base_extra_packages"),
         ("plan --check", "did you mean converge --dry-run"),
-        ("rehearse --deadline 5", "remove it, and raise --in"),
-        ("archive quiz --with-receipts", "remove it, and read each line's event from .event"),
-        ("test --release --owed", "remove it, and run .ci/run before"),
+        ("test --all", "run .ci/run and test --release"),
+        ("test --release --resume", "repeat its failed files"),
+        ("test --minutes 5", "choose a part with --shard"),
         ("redis", "redis is a role: "),
         (
             "converge --tags redis",

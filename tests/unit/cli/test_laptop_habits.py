@@ -7,7 +7,7 @@ import pytest
 
 from primetime.core.paths import child_environment
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 DIGESTS = """
 import hashlib

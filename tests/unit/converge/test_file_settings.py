@@ -65,7 +65,7 @@ def test_commands_hosts_and_firewalls_get_the_same_values_from_each_place(projec
         assert settings == expected.topology.settings
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_hosts_get_the_same_files_from_each_place_and_plan_names_all_that_they_get_from_other_roles(
     project, tmp_path, monkeypatch
 ):

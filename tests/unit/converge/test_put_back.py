@@ -13,7 +13,7 @@ from primetime.topology.secrets.value import Value
 from tests.support import project_deploys, simulated_service
 from tests.support.project_deploys import outcomes, prepared, run
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 IMPORTS = (
     "from io import StringIO; from primetime.converge import reloads, systemd_unit",

@@ -10,7 +10,7 @@ import pytest
 
 from primetime.core.paths import REPO, child_environment
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 PROGRAMS = REPO / "tests" / "support" / "plain_pyinfra"
 

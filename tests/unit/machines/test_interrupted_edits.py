@@ -12,13 +12,13 @@ import pytest
 
 from primetime.inventory.records import member_record, open_steps
 from primetime.topology.membership import GROUPS
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.edited_store.commands import Commands
 from tests.support.edited_store.converge import STARTED
 from tests.support.edited_store.hosts import DATANODE
 from tests.support.edited_store.operator import Interrupted, Operator
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 QUORUM = ["zookeeper", "hdfs/journalnode"]
 MASTER = ["hdfs/namenode", "hbase/master"]
@@ -105,7 +105,7 @@ def require_declared(commands, operator):
 
 @pytest.mark.parametrize("number", range(SEEDS))
 def test_an_edit_that_is_stopped_anywhere_can_be_ended_or_undone(monkeypatch, number):
-    chance = random.Random(f"{rotation.seed} {number}")
+    chance = random.Random(f"{seeds.seed} {number}")
     shape = chance.choice(sorted(SHAPES))
     original = SHAPES[shape] | OTHERS
     edited = chance.choice(list_edits(original)[chance.choice(("replace", "replace", "move", "add", "remove"))])

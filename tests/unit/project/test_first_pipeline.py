@@ -14,7 +14,7 @@ from primetime.core.terminal.console import Console
 from primetime.project.scaffolds import pipelines
 from tests.support.projects import INSTALLED_STEPS, SETTING_UP, SUDO_RS, Project
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 TOPOLOGY = """\
 name: show

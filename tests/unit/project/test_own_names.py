@@ -25,7 +25,7 @@ from primetime.rolespec import (
 )
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 WHEEL = "vendor/house-1-py3-none-any.whl"
 

@@ -14,7 +14,7 @@ from primetime.topology import load
 from tests.support.projects import SUDO_RS, Project
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 MAIN, HASH = "refs/heads/live", "a" * 40
 FIRST_WITH_NODE_24 = {"checkout": 5, "upload-artifact": 6, "download-artifact": 7, "configure-aws-credentials": 6}

@@ -165,7 +165,7 @@ def test_plain_pyinfra_reaches_a_host_through_its_proxy_command(tmp_path):
     assert (address, options["sock"].cmd) == (host.address, ["true", "proxy"])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_packages_are_installed_here_and_for_hosts_without_another_pyinfra(project, tmp_path):
     write_package(project)
     assert declarations.read().problems == []

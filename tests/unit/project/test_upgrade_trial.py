@@ -172,7 +172,7 @@ def test_each_version_has_its_own_app_with_text_as_written(project: Project) -> 
     assert found.after.hosts("moto")
 
 
-@pytest.mark.long  # creates a virtual environment
+@pytest.mark.release  # creates a virtual environment
 def test_an_update_of_primetime_builds_the_earlier_cluster_with_the_earlier_one(project: Project) -> None:
     name = "primetime-0.1-py3-none-any.whl"
     with zipfile.ZipFile(project.folder / name, "w") as wheel:

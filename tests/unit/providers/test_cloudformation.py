@@ -17,7 +17,7 @@ from primetime.topology import parse
 from tests.support.aws.topologies import TEXT
 from tests.support.aws.worker_topologies import with_workers
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 WORKING = parse(with_workers() + "dns: vote.example.org\nacm_certificate: request\n", "t.yml")
 NOW = datetime(2026, 11, 25, tzinfo=UTC)

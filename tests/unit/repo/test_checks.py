@@ -27,7 +27,7 @@ def test_a_check_can_be_made_to_fail(check: Check) -> None:
         f"into {where(check.group)} (shell commands on a host; a third argument, a tuple, names consequences:\n"
         f'"{check.role}: another check"; tests/checks/breaking.py has changed(), mode(), overridden(), ...), '
         "and see it work:\n"
-        f"    bin/primetime test --all --seed all -- tests/checks -k '{check.text}'"
+        f"    bin/primetime test --release -- tests/checks -k '{check.text}'"
     )
 
 

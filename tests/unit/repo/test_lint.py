@@ -13,7 +13,7 @@ from tests.support.lint import __main__ as lint
 from tests.support.lint import bundled_code, host_programs, linters, rendering
 from tests.support.runner.command import LINTERS
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 # File → (text, what the finding says)
 MISTAKES = {
@@ -165,7 +165,7 @@ def test_a_linter_that_cannot_be_had_is_a_failure(monkeypatch, capsys):
     assert "shellcheck is not installed, and cannot be fetched: this is Fedora" in capsys.readouterr().err
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.usefixtures("without_installed_linters")
 def test_the_fetched_linters_find_the_same(tmp_path):
     test_each_planted_mistake_is_found(tmp_path)

@@ -102,7 +102,7 @@ def test_more_files_than_descriptors_are_each_sent_once(host, monkeypatch):
     assert sorted(host.sent(120)) == jobs
 
 
-@pytest.mark.parametrize("limit", [5, pytest.param(20_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("limit", [5, pytest.param(20_000, marks=pytest.mark.release)])
 def test_files_beyond_the_limit_are_named_and_sent_when_there_are_fewer(host, monkeypatch, limit):
     if limit == 5:
         monkeypatch.setattr("file_listing.MAX_FILES", limit)

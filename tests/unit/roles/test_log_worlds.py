@@ -7,10 +7,10 @@ from contextlib import suppress
 
 import pytest
 
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.log_host import Host, Killed
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 WORLDS = int(os.environ.get("LOG_WORLDS", 12))
 STEP_S = 0.5
@@ -43,7 +43,7 @@ def use_excluded_log(host, chance, step):
 
 @pytest.mark.parametrize("world", range(int(os.environ.get("LOG_WORLDS", 12))))
 def test_every_record_arrives_once_through_rotations_and_kills(host, world):
-    chance, written, plain = random.Random(f"{rotation.seed} {world}"), [], []
+    chance, written, plain = random.Random(f"{seeds.seed} {world}"), [], []
     exclude = ["debug.log", "*.gz", "*.log.*"][: world % 3 + 1]
     host.declare(exclude=exclude, **({"starts": r"^\d+ "} if world % 2 else {}))
 
@@ -182,7 +182,7 @@ class World:
 @pytest.mark.parametrize("seed", range(WORLDS // 4))
 def test_files_side_by_side_arrive_once_and_soon_and_are_closed(host, seed):
     host.declare(starts="2027-", exclude=["debug.log", "*.gz"][: seed % 2 + 1])
-    world = World(host, f"{rotation.seed} {seed}")
+    world = World(host, f"{seeds.seed} {seed}")
     world.run(4)
     actions = [world.rename, world.pack_and_truncate, world.edit, world.move_to_new_disk, world.hide, world.kill] * 2
     world.chance.shuffle(actions)

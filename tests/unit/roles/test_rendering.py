@@ -19,7 +19,7 @@ from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.support.hosts.noted_hosts import Recorded, RecordingConnector, prepare
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 UNPROVED = [release for release, each in DISTRIBUTIONS.items() if not each.proved]
 ROLES = ["redis", "zookeeper", "collector", "shipper", "jenkins", "nagios", "collectd/receiver"]

@@ -12,7 +12,7 @@ from primetime.storage.tables import events as show_events
 from primetime.storage.tables.events import event_lines, events
 from tests.support.hbase.memory_hbase import ReadHbase
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 SHOW = "quiz-20261121"
 

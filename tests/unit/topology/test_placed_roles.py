@@ -10,7 +10,7 @@ import yaml
 from primetime.core.paths import REPO
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import NodeSpec, inventory_groups, load
-from tests.support import rotation
+from tests.support import seeds
 
 TOPOLOGIES = 60
 STORE = ("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift")
@@ -74,7 +74,7 @@ def collectors_without_a_way(topology):
 
 
 def test_either_check_objects_or_every_collector_has_a_way_to_the_store(tmp_path):
-    draw = random.Random(f"placed roles {rotation.seed}")
+    draw = random.Random(f"placed roles {seeds.seed}")
     (tmp_path / "primetime.toml").touch()
     (tmp_path / "inventories").mkdir()
     files = [tmp_path / "inventories" / f"t{number}.yml" for number in range(TOPOLOGIES)]

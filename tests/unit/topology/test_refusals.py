@@ -60,7 +60,7 @@ def test_a_list_of_lists_is_refused_in_place_of_any_value(key: str) -> None:
             assert problems(with_value(base, path, [["x"]])), path
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("value", [None, True, 7, "x", [], ["x"], {"x": "y"}, REMOVED], ids=range(8))
 def test_no_value_of_another_kind_crashes_the_validation(value: Any) -> None:
     for base in (EC2, LOCAL):

@@ -18,7 +18,7 @@ from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.keys import Key, new
 from primetime.topology.secrets.store import Store
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 LONG_AGO = "2025-11-29T09:00:00+00:00"
 CANARY = "canary-Zk3vQ8"

@@ -23,7 +23,7 @@ from tests.support.clones import BOTH, ONE, READMITS, REVOKED, first_clone
 from tests.support.guarded_cluster import declaration
 from tests.support.team import commit, git
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 
 @pytest.fixture

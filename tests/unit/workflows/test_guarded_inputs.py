@@ -25,7 +25,7 @@ from primetime.workflows.up import up
 from tests.support.clones import BOTH, first_clone
 from tests.support.team import commit, git
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 LOCAL = ("-c", "protocol.file.allow=always")
 

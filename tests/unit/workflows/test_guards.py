@@ -22,7 +22,7 @@ from tests.support.actions import ACTIONS, guards_of, with_each_selector, words_
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, admit
 from tests.support.released_surface import parsers, subparsers
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 PROVIDERS = ("nspawn", "processes", "ssh", "ec2")
 LOCAL = PROVIDERS[:2]

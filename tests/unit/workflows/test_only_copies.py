@@ -51,7 +51,7 @@ def live_a_little(cluster, chance):
                 host.is_running = True
 
 
-@pytest.mark.costly
+@pytest.mark.merge
 @pytest.mark.parametrize("cluster", PROVIDERS, indirect=True)
 @pytest.mark.parametrize("has_terminal", [False, True])
 def test_drawn_commands_delete_an_only_copy_only_when_asked_to(cluster, has_terminal):

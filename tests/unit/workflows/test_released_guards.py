@@ -20,7 +20,7 @@ from tests.support.guarded_cluster import ADMITTED, GuardedCluster
 from tests.support.released_guards import create_project, enter
 from tests.support.team import git
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 RECORDED = Path(__file__).parents[1] / "recorded"
 OUTCOMES = json.loads((RECORDED / "guard_outcomes_of_0.11.0.json").read_text())  # provider → state → line → outcome

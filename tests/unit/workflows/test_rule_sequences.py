@@ -18,7 +18,7 @@ from primetime.shows.poll_gains import PollGain
 from primetime.workflows.changing import changing
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, declaration, stopping, users_of
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 # Line → whether it always stops something that votes need.
 LINES = {

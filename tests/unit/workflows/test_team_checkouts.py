@@ -27,7 +27,7 @@ from tests.support.clones import BOTH, ONE, OTHER, READMITS, REVOKED, first_clon
 from tests.support.guarded_cluster import KEY, declaration
 from tests.support.team import commit, git
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
 START_PROCESS = subprocess.Popen._execute_child  # GuardedCluster starts only git
 

@@ -9,9 +9,9 @@ from primetime.core.git_checkout import contains, head
 from tests.support.git_team import GitTeam
 from tests.support.guarded_cluster import GuardedCluster
 
-pytestmark = pytest.mark.costly
+pytestmark = pytest.mark.merge
 
-LONG = [pytest.param(seed, 3, marks=pytest.mark.long) for seed in (1, 2)]
+LONG = [pytest.param(seed, 3, marks=pytest.mark.release) for seed in (1, 2)]
 
 
 @pytest.mark.parametrize(("seed", "rounds"), [(0, 1), *LONG])

@@ -25,7 +25,7 @@ from tests.support.servers import collector_server
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import Writer, event, shipper_config
 
-pytestmark = pytest.mark.long  # downloads Debian's packages, the wheels and the compiler
+pytestmark = pytest.mark.release  # downloads Debian's packages, the wheels and the compiler
 
 GRAVITON = """\
 name: graviton

@@ -81,8 +81,7 @@ def wires(shipper: Shipper) -> Iterator[dict[str, Wire]]:
         wire.close()
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 @pytest.mark.parametrize("delivered", [False, True], ids=["before it is said", "before it is answered"])
 @pytest.mark.parametrize("store", ["gateway", "regionserver", "redis"])
 def test_killed_at_every_step_it_stores_and_counts_each_event_once(

@@ -16,7 +16,7 @@ from primetime.storage.warehouse.audiences import Audience, Shows, Suggestions
 from tests.support.broadcasts import config, event, put
 from tests.support.servers.postgres_server import PostgresServer
 
-pytestmark = pytest.mark.long  # its wheel is 500 MB
+pytestmark = pytest.mark.release  # its wheel is 500 MB
 
 SHOWS = ("quiz-20261031", "quiz-20261107", "quiz-20261114")  # the last one is what `demo` seeds
 OPENED, ITEM = "it's \\ that", 'it\'s \\ "an" item'

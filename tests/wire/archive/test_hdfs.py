@@ -19,7 +19,7 @@ from tests.support.hbase.hdfs_machine import DATANODE, RPC, SHELL
 from tests.support.hbase.namenodes import Machine
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_an_archive_in_hdfs_has_the_same_files_as_in_a_folder(machine: Machine) -> None:
     machine.start(DATANODE, HdfsDatanode().data_port)
 
@@ -38,7 +38,7 @@ def test_an_archive_in_hdfs_has_the_same_files_as_in_a_folder(machine: Machine) 
         to.read("nothing")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_client_of_the_log_store_replaces_a_file(machine: Machine, tmp_path: Path) -> None:
     machine.start(DATANODE, HdfsDatanode().data_port)
     template = Environment(loader=FileSystemLoader(REPO)).get_template("templates/logs/client.xml.j2")

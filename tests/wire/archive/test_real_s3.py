@@ -19,7 +19,7 @@ from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, restored
 from tests.support.servers import seaweedfs
 from tests.support.servers.seaweedfs import BUCKET, S3Server
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ from tests.support.browser import chromium
 from tests.support.servers.collector_server import collector, compact, event
 from tests.support.servers.tls_server import presenting
 
-pytestmark = pytest.mark.long  # the browser and certutil come with `test --all`
+pytestmark = pytest.mark.release  # the browser and certutil come with `test --release`
 
 SEND = """
 const [body, done] = arguments;

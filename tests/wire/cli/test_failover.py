@@ -151,7 +151,7 @@ def cluster(tmp_path, replicated, monkeypatch, capfd):
 
 @pytest.mark.parametrize(
     ("name", "is_forwarded"),
-    [("gateway-1", False), ("gateway-1", True), pytest.param("gateway-2", True, marks=pytest.mark.long)],
+    [("gateway-1", False), ("gateway-1", True), pytest.param("gateway-2", True, marks=pytest.mark.release)],
 )
 def test_commands_work_with_a_gateway_stopped(cluster, name, is_forwarded):
     cluster.addresses[name] = STOPPED_GATEWAY
@@ -190,7 +190,7 @@ def test_a_refused_password_is_named_in_a_short_line(cluster):
         assert max(map(len, text.splitlines())) < 300
 
 
-@pytest.mark.parametrize("role", [pytest.param("replica", marks=pytest.mark.long), "primary"])
+@pytest.mark.parametrize("role", [pytest.param("replica", marks=pytest.mark.release), "primary"])
 def test_commands_work_from_the_moment_when_a_host_of_redis_stops(cluster, role):
     redis = cluster.redis
     for host in redis.hosts:

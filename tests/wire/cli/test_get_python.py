@@ -58,7 +58,7 @@ def test_another_file_than_the_pinned_micromamba_is_not_run(get_python, tmp_path
     assert [path.name for path in (tmp_path / "home/.cache/primetime/python").iterdir()] == ["lock"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_python_comes_from_conda_forge_once_and_leaves_nothing_else(get_python, tmp_path):
     if not shutil.which("micromamba"):
         pytest.skip("the mirror needs micromamba in the pinned version")

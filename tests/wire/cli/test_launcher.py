@@ -192,7 +192,7 @@ def test_ctrl_c_ends_every_pip_of_a_first_start(first_start) -> None:
         assert launcher.communicate(timeout=60)[0] == ""  # each pip holds these pipes until it ends
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("mmdebstrap")
 def test_a_first_start_with_the_rust_coreutils_prints_no_error(first_start, tmp_path: Path, monkeypatch) -> None:
     rust_tools.link_coreutils(tmp_path / "rust")

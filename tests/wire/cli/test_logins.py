@@ -64,12 +64,12 @@ WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
 )
 WITH_BACKUP = ("backup list", "backup check", "backup key", "restore")
 ALWAYS_ASKING = ("stage", "drill")  # they break hosts, so no answer holds
-AT_FULL_SIZE = ("poll result",)  # the others with 42 collectors are extended tests
+AT_FULL_SIZE = ("poll result",)  # the others with 42 collectors run before a release
 WAITING = ("show ready", "ledger reconcile")  # for services that these servers lack
 WITH_PYINFRA = ("converge", "verify")
 COUNTED = [
     pytest.param(
-        action, size, marks=marks(long=action.startswith(WAITING) or (size > 1 and action not in AT_FULL_SIZE))
+        action, size, marks=marks(release=action.startswith(WAITING) or (size > 1 and action not in AT_FULL_SIZE))
     )
     for action in POLICIES
     for size in (1, 42)

@@ -41,7 +41,7 @@ def test_every_command_can_be_imported(mac: Mac) -> None:
 
 @pytest.mark.parametrize(
     "line",
-    ["demo", *(pytest.param(line, marks=pytest.mark.long) for line in ("demo reset", "up", "validate redis"))],
+    ["demo", *(pytest.param(line, marks=pytest.mark.release) for line in ("demo reset", "up", "validate redis"))],
 )
 def test_local_hosts_are_refused_with_the_way_to_a_linux_machine(mac: Mac, line: str) -> None:
     error = json.loads(mac.primetime(*line.split(), "--json", code=1).stdout)["error"]
@@ -54,7 +54,7 @@ def test_doctor_passes_for_ec2_without_root(mac: Mac) -> None:
     assert {"programs", "disk", "clock"} == {check["check"] for check in checks}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_doctor_fails_for_local_hosts(mac: Mac) -> None:
     assert "local hosts need Linux" in mac.primetime("doctor", code=3).stdout
 

@@ -59,7 +59,7 @@ def test_a_bucket_has_it(settled: bytes, moto: Moto) -> None:
     assert client.get_object(Bucket="evenings", Key=f"history/{NAME}")["Body"].read() == settled
 
 
-@pytest.mark.long  # a NameNode and a DataNode start
+@pytest.mark.release  # a NameNode and a DataNode start
 def test_hdfs_has_it(settled: bytes, machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
     machine.start(DATANODE, HdfsDatanode().data_port)
 

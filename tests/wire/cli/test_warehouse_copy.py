@@ -105,7 +105,7 @@ def mariadb() -> Iterator[mariadb_server.MariadbServer]:
     mariadb.remove()
 
 
-@pytest.fixture(params=["postgresql", pytest.param("mysql", marks=pytest.mark.long)])
+@pytest.fixture(params=["postgresql", pytest.param("mysql", marks=pytest.mark.release)])
 def other(request: pytest.FixtureRequest) -> Other:
     """Without a table."""
     made = of_postgresql if request.param == "postgresql" else of_mariadb

@@ -62,7 +62,7 @@ def origin(tmp_path: Path) -> Iterator[str]:
         pages.shutdown()
 
 
-@pytest.mark.long  # needs browsers
+@pytest.mark.release  # needs browsers
 def test_a_page_that_is_left_reports_its_events_and_uncaught_errors(browser, origin: str) -> None:
     with collector(origins=(origin,)) as server:
         Spool(server.spool).declare_format()
@@ -80,7 +80,7 @@ def test_a_page_that_is_left_reports_its_events_and_uncaught_errors(browser, ori
         assert (found.device, sum(found.acked), found.refusals, found.errors) == ("computer", 1, 1, 2)
 
 
-@pytest.mark.long  # the alerts need a hundred reports of a version
+@pytest.mark.release  # the alerts need a hundred reports of a version
 def test_a_slow_app_version_and_a_failing_one_raise_their_alerts(tmp_path: Path) -> None:
     """The rules are the role's, with a shorter duration."""
     quicker = [replace(alert, lasts_s=2) for alert in alerts.of(["shipper"])]

@@ -17,7 +17,7 @@ from tests.support.servers.static_files import served
 from tests.support.viewers import NAMES
 from tests.support.waiting import LostEvent, wait_for
 
-pytestmark = pytest.mark.long  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 PAGE = """<!doctype html><meta charset="utf-8"><title>client</title>
 <script type="module">
@@ -87,7 +87,6 @@ def test_nothing_is_lost_while_collectors_are_killed(browser: Any, origin: str, 
     assert stored_ids(server) == sorted(ids)
 
 
-@pytest.mark.gate
 def test_the_next_page_sends_what_a_closed_one_could_not_send(browser: Any, origin: str, server: Server) -> None:
     visit(browser, origin, server)
     server.kill()
@@ -281,7 +280,6 @@ def verified_users(server: Server) -> set[str]:
     return {json.loads(line)["user"] for each in records for line in each.events[: len(each.events) - each.unverified]}
 
 
-@pytest.mark.gate
 def test_the_beacon_of_a_first_vote_has_a_valid_token_for_any_name(browser: Any, origin: str, marking: Server) -> None:
     for name in NAMES:
         visit_with_tokens(browser, origin, marking, viewer_token("first", SHOW, name))
@@ -292,7 +290,6 @@ def test_the_beacon_of_a_first_vote_has_a_valid_token_for_any_name(browser: Any,
         wait_for(lambda name=name: name in verified_users(marking), f"the vote of {name}", error=LostEvent)
 
 
-@pytest.mark.gate
 def test_a_traced_page_resends_an_unverified_vote_and_learns_if_that_fails(browser, origin, marking) -> None:
     tokens = (viewer_token(key, SHOW, NAMES[0]) for key in ("unknown", "first"))
     visit_with_tokens(browser, origin, marking, "Service Unavailable", *tokens)

@@ -76,7 +76,7 @@ def test_a_wheel_of_the_python_client_has_its_types(tmp_path: Path) -> None:
     assert (site / "primetime_client" / "py.typed").exists()
 
 
-@pytest.mark.long  # needs npm and TypeScript
+@pytest.mark.release  # needs npm and TypeScript
 def test_a_package_of_the_browser_client_has_its_types_and_example(tmp_path: Path) -> None:
     packed = subprocess.run(["npm", "pack", "--json", BROWSER], cwd=tmp_path, check=True, capture_output=True)
     archive = tmp_path / json.loads(packed.stdout)[0]["filename"]

@@ -10,7 +10,7 @@ from tests.support.checkouts import RELEASES, checkout, upgrades_since
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.waiting import CLUSTER_S
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("history", "node")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("history", "node")]
 
 VOTE = {"show": SHOW, "pos_ms": 1, "user": "ann", "type": "vote", "data": {"poll": "final", "choice": "a"}}
 PYTHON = """

@@ -17,7 +17,7 @@ from tests.support.servers.collector_server import collector
 from tests.support.sound import SHOW, marked, music
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium
+pytestmark = pytest.mark.release  # needs Chromium
 
 START_MS = 600_000
 CUES_MS = {f"q{number}": START_MS + 4000 * number for number in range(2, 7)}

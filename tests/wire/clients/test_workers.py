@@ -123,7 +123,7 @@ def test_a_worker_adopts_waiting_events_and_their_owner_still_gets_its_answer(tm
             assert future.result(60)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("gunicorn")
 @pytest.mark.parametrize("options", [[], ["--preload", "--max-requests=10"]])
 def test_the_manuals_backend_saves_each_vote_under_gunicorn(tmp_path, options):

@@ -18,7 +18,7 @@ from primetime.drills.cluster import Cluster
 from primetime.shows.report.prometheus import Prometheus
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def write_rules(folder: Path, *names: str) -> None:
@@ -73,7 +73,6 @@ def test_an_alert_counts_if_it_begins_in_time(url: str, tmp_path: Path) -> None:
         checks.no_alert_fires(seen)
 
 
-@pytest.mark.gate
 def test_a_prometheus_without_rules_does_not_prove_that_no_alert_fires(url: str, tmp_path: Path) -> None:
     write_rules(tmp_path, "Earlier")
     http_client.urlopen(Request(f"{url}/-/reload", method="POST"), 60).close()

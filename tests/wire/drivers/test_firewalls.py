@@ -39,7 +39,7 @@ def rules(machine: IsolatedMachine) -> str:
     return re.sub(r"counter packets \d+ bytes \d+", "counter", listed)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("firewall", FIREWALLS)
 def test_a_network_opens_its_way_through_a_firewall_and_closes_it_again(
     machine: IsolatedMachine, firewall: str
@@ -61,7 +61,7 @@ def test_a_network_opens_its_way_through_a_firewall_and_closes_it_again(
     assert firewall == "firewalld" or rules(machine) == before  # it keeps the chains of a zone that was used
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_forwarding_stays_on_for_a_docker_that_started_later(machine: IsolatedMachine) -> None:
     machine.install_firewalls()
     machine.python("driver.ex_create_network()")
@@ -89,7 +89,7 @@ def test_up_stops_at_an_administrator_s_own_rules_with_a_fix_that_works(machine:
     assert machine.forwarding()["verdict"] == "ok"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_doctor_and_up_name_the_paths_that_an_own_forward_chain_blocks(machine: IsolatedMachine) -> None:
     machine.run(OWN_CHAIN.format("forward"))
     if BRIDGES_FILTERED.exists():
@@ -103,7 +103,7 @@ def test_doctor_and_up_name_the_paths_that_an_own_forward_chain_blocks(machine: 
     assert machine.forwarding()["verdict"] == "ok"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_flushed_ruleset_is_noticed_and_repaired(machine: IsolatedMachine) -> None:
     machine.python("driver.ex_create_network()")
     machine.run("nft flush ruleset")

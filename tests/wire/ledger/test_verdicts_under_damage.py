@@ -15,7 +15,7 @@ from primetime.ledger.shipped import check_shipped
 from primetime.shows.polls.completeness import count_and_compare
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Mark, Poll
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.damaged_cluster import SHOW, VOTE, Cluster, MemoryStore, RealStore
 from tests.support.hbase.loopback import running
 from tests.support.polls import SPEC
@@ -124,7 +124,7 @@ def random_steps(random, length):
 
 @pytest.mark.parametrize("story", STORIES)
 def test_known_damage_prevents_the_proof(tmp_path, store, story):
-    play(tmp_path, store, Random(rotation.seed), STORIES[story].split())
+    play(tmp_path, store, Random(seeds.seed), STORIES[story].split())
 
 
 def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
@@ -138,14 +138,14 @@ def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
         assert [cell[2] for cell in (first, *cells)] == [b"1"] * 400
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("seed", range(4))
 def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
-    random = Random(f"{rotation.seed} {seed}")
+    random = Random(f"{seeds.seed} {seed}")
     play(tmp_path, store, random, random_steps(random, STEPS))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
     random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:

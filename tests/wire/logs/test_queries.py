@@ -57,7 +57,7 @@ def test_duckdb_finds_text_also_in_the_files_of_version_0_9_beside_new_ones(arch
     assert len(rows) == 2 * len(old)
 
 
-@pytest.mark.long  # its wheel is 500 MB
+@pytest.mark.release  # its wheel is 500 MB
 @pytest.mark.needs("java")
 def test_spark_reads_both(archive):
     program = "from pyspark.sql import SparkSession\n"

@@ -19,7 +19,7 @@ from primetime.agents.standalone.logs.sender import post
 from primetime.archive import logs
 from primetime.archive.places import Folder, open_destination
 from primetime.logs import archive_job, query
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.waiting import stretch, wait_for
 
 pytestmark = pytest.mark.needs(RECEIVER, "logrotate")
@@ -78,7 +78,7 @@ def send_all(programs):
 
 
 def test_each_record_arrives_once_while_logrotate_runs_and_both_ends_are_killed(programs):
-    chance, written, config = random.Random(rotation.seed), [], programs.root / "logrotate.conf"
+    chance, written, config = random.Random(seeds.seed), [], programs.root / "logrotate.conf"
     with ExitStack() as receiver, ExitStack() as sender:
         receiver.enter_context(programs.receiver())
         sender.enter_context(programs.sender())

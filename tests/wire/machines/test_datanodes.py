@@ -20,7 +20,7 @@ from roles.java import promises
 from tests.support.servers.hdfs_server import FIRST, NAMENODE, SECOND, WITHIN_S, Hdfs
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PROGRAMS = REPO / "primetime/agents/standalone/hdfs"
 TEMPLATES = jinja2.Environment(loader=jinja2.FileSystemLoader([REPO / "templates/hdfs", PROGRAMS]))

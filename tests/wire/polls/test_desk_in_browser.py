@@ -16,7 +16,7 @@ from tests.support.poll_studio import instant
 from tests.support.viewers import viewer
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 SIZES = {"phone": (320, 640), "tablet": (820, 1180), "laptop": (1280, 720)}
 FINAL = '{question: "Who should win <b>tonight</b>?", choices: {a: Team Berlin, b: The Hamburg Philharmonic Choir}}'

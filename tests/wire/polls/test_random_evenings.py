@@ -168,7 +168,7 @@ class Evening:
         1,
         2,
         3,
-        *(pytest.param(seed, marks=pytest.mark.long) for seed in range(4, 40)),
+        *(pytest.param(seed, marks=pytest.mark.release) for seed in range(4, 40)),
     ],
 )
 def test_a_final_result_is_right_and_a_settled_cluster_reaches_one(seed, server, tmp_path, monkeypatch):

@@ -98,7 +98,7 @@ def between_two_votes():
     return now_ms
 
 
-@pytest.mark.parametrize("seed", [0, 1, 2, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 30))])
+@pytest.mark.parametrize("seed", [0, 1, 2, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(3, 30))])
 def test_the_final_result_equals_an_independent_count(seed, operator, server, tmp_path, monkeypatch):
     monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 40)
     with collector(tokens="marked") as first, collector(tokens="marked") as second:

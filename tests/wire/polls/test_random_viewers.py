@@ -14,7 +14,7 @@ import pytest
 from primetime.core.paths import REPO
 from primetime.shows import forget_viewer
 from primetime.storage.polls.records import KINDS
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.faulty_votes import MISTAKES
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import nonzero, recount
@@ -98,13 +98,13 @@ def vote_at_once(phones, url, folder):
     return {choice_of(phone): str(error) for phone, error in zip(pages + programs, errors, strict=True) if error}
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 10))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(1, 10))])
 def test_each_vote_counts_once_or_its_client_reports_why_not(seed, server, tmp_path, monkeypatch):
     """Token backends are slow or fail. Each viewer has a choice of their own, which shows whose vote has counted."""
     with Studio(tmp_path, server, monkeypatch, "marked") as studio:
         studio.declare(json.dumps(CHOICES))
         studio.poll("open")
-        phones = list(draw_phones(random := Random(f"{rotation.seed}-{seed}"), studio))
+        phones = list(draw_phones(random := Random(f"{seeds.seed}-{seed}"), studio))
         errors = vote_at_once(phones, f"http://127.0.0.1:{studio.members['collector-1'].settings.port}", tmp_path)
         instant()
         studio.ship()
@@ -153,11 +153,11 @@ class Audience:
         return {"user": user, "token": not is_guest and viewer_token("first", self.show, user), "steps": steps}
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))])
+@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(2, 12))])
 def test_every_acknowledged_vote_is_in_exactly_one_number(seed, server, tmp_path, monkeypatch):
     """With several votes, misspelt votes, guests, reloads, a second page and a fork."""
     with Studio(tmp_path, server, monkeypatch, "marked") as studio:
-        audience = Audience(Random(f"{rotation.seed}-{seed}"), studio.show, (3, 1, 20)[seed % 3])
+        audience = Audience(Random(f"{seeds.seed}-{seed}"), studio.show, (3, 1, 20)[seed % 3])
         studio.declare(f"{{choices: [a, b, c], votes_per_viewer: {audience.places}}}")
         studio.poll("open")
         studio.ship()

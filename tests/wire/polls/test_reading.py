@@ -177,7 +177,7 @@ def test_the_browser_client_saves_a_vote_and_follows_to_the_final_result(nginx, 
     assert page.returncode == 0
 
 
-@pytest.mark.long  # needs browsers
+@pytest.mark.release  # needs browsers
 def test_the_example_votes_and_its_overlay_shows_the_result(browser, server, tmp_path):
     with served(REPO) as origin, collector(origins=(origin,)) as nginx:
         cluster = Cluster(nginx, server, "secret")
@@ -192,7 +192,7 @@ def test_the_example_votes_and_its_overlay_shows_the_result(browser, server, tmp
         browser.save_screenshot(f"{os.environ.get('STAGE_SCREENSHOTS', tmp_path)}/overlay.png")
 
 
-@pytest.mark.long  # needs browsers
+@pytest.mark.release  # needs browsers
 def test_the_example_asks_for_a_new_vote_only_if_the_opening_moves_past_the_old_one(browser, server):
     with served(REPO) as origin, collector(origins=(origin,)) as nginx:
         operator = Operator(server, spec=replace(SPEC, counts="live"))

@@ -53,7 +53,7 @@ def test_an_invited_viewer_gets_a_token_that_no_cache_keeps(load):
     assert f".{SHOW}.ann." in answer.text and answer.headers["Cache-Control"] == "no-store"
 
 
-@pytest.mark.long  # needs Chromium
+@pytest.mark.release  # needs Chromium
 @pytest.mark.parametrize(("has_microphone", "votes"), [(True, 1), (False, 3)])
 def test_a_viewer_votes_while_the_warehouse_is_down(load, server, tmp_path, request, has_microphone, votes):
     origin = f"http://127.0.0.1:{(port := free_port())}"

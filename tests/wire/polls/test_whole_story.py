@@ -26,7 +26,7 @@ from tests.support.shipping import SHOW
 from tests.support.stage_page import press, sized, text
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
-pytestmark = [pytest.mark.gate, pytest.mark.long]
+pytestmark = pytest.mark.release
 
 POLLS = {
     "encore": {"question": "Which song?", "choices": {"s": "The slow one", "f": "The fast one"}, "counts": "live"},

@@ -31,7 +31,7 @@ def test_on_local_hosts_it_is_the_balancer_or_the_first_host(roles: list[str], e
     assert url(Inventory(topology, located, "10.0.0.0/24", ())) == expected
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_for_a_scaling_group_it_is_the_network_balancer(
     moto: Moto,
     small_bundle: None,

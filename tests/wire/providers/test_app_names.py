@@ -58,7 +58,7 @@ def settled_resources(declared):
     return found, {each.values["port"]: found["target-group", each.extra].values["port"] for each in listeners}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_web_group_has_its_listeners_and_records_until_down(account, aliases):
     found, listeners = settled_resources(declared := account.up(text()))
     assert listeners == {80: 8100, 8100: 8100, 443: 8144, 8143: 8144}
@@ -69,7 +69,7 @@ def test_the_web_group_has_its_listeners_and_records_until_down(account, aliases
     assert (aliases(), account.authority.refused) == ({}, [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_running_app_moves_to_acm_and_loses_its_names(account, aliases, moto, tmp_path):
     account.up(text())
     found, listeners = settled_resources(declared := account.up(text(acm_certificate="request")))
@@ -123,7 +123,7 @@ def test_the_scheduled_renewal_includes_the_web_group_and_its_names():
     assert f"_acme-challenge.{NAMES[1]}" in policies["watch"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_with_a_given_certificate_the_proxy_protocol_replaces_preserved_addresses(account, aliases):
     without = text(settings={"collector_certificate": "given", "app_web_proxy_protocol": False})
     assert ("client-ip", "web/https") not in settled_resources(account.up(without))[0]

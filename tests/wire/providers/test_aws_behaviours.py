@@ -138,7 +138,7 @@ def test_down_first_names_stored_data(aws: Proxy) -> None:
     assert "on its root disk" in find_losses(without, bare).stored[0]
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))])
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(2, 12))])
 def test_with_all_behaviours_and_interruptions_at_random_the_result_matches_the_declaration(
     seed: int,
     aws: Proxy,

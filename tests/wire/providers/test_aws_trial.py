@@ -59,7 +59,7 @@ def assert_nothing_is_left(services, folder):
     ("words", "refusal"),
     [
         (["--aws", ""], "is not a region"),
-        (["--aws", REGION, "--all"], "not allowed with"),
+        (["--aws", REGION, "--release"], "not allowed with"),
         (["--aws", REGION, "--shard", "ec2"], "runs no other tests"),
         (["--aws", REGION, "--yes"], "add --controllers"),
         (["--clean", "--list-groups"], "--clean needs --aws"),
@@ -86,19 +86,19 @@ def test_without_yes_it_prints_the_cost(services, account):
     assert (code, changes(account)) == (2, [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_quota_below_the_peak_is_refused(services, account):
     code, text = trial("--full", *CONFIRMED)
     assert "up to 100 instances" in text and "quota is 30 on-demand vCPUs" in text and "needs 206" in text
     assert (code, changes(account)) == (1, [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("ending", "code"),
     [
-        pytest.param("error", 3, marks=pytest.mark.gate),
-        pytest.param("SIGINT", 130, marks=pytest.mark.gate),
+        ("error", 3),
+        ("SIGINT", 130),
         ("SIGTERM", 130),
         ("SIGHUP", 130),
     ],
@@ -118,7 +118,7 @@ def test_any_ending_leaves_only_a_report_without_private_data(services, account,
     assert account.authority.refused == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_killed_trial_expires_and_clean_spares_a_colleague_s(services, tmp_path):
     assert trial(*CONFIRMED, ending="SIGKILL")[0] == -9
     [(name, expires)] = operator_role.existing(services).items()
@@ -137,7 +137,7 @@ def test_a_killed_trial_expires_and_clean_spares_a_colleague_s(services, tmp_pat
     assert_nothing_is_left(services, folder)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_name_gets_an_issued_certificate_and_no_record_stays(services, account, moto, tmp_path, monkeypatch):
     route53, name = boto3.client("route53", region_name=REGION, endpoint_url=moto.url), "vote.internal"
     with acme_server(tmp_path / "issuer") as issuer:

@@ -27,7 +27,7 @@ from tests.support.aws.show_day import quiet
 from tests.support.aws.stacks import create_stack
 from tests.support.aws.topologies import QUIET
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 EVENING = parse(QUIET, "evening.yml")
 MIXED = parse(QUIET.replace("size: c6i.large", "size: [c6i.large, c5.large], spot_share: 0.5"), "evening.yml")

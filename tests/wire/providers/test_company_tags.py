@@ -100,7 +100,7 @@ def with_image(account: StrictAccount, topology: Topology) -> None:
     golden_images._Baker(services, topology, topology.cloud.groups[1], "ami-0", quiet, lambda: None)._create_image(node)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_tags_are_set_at_creation_then_changed_and_removed(account: StrictAccount, moto: Moto) -> None:
     topology = account.declare(tagged(WITH_WORKERS, FIRST))
     services = account.as_user(OPERATOR)
@@ -137,7 +137,7 @@ def test_tags_are_set_at_creation_then_changed_and_removed(account: StrictAccoun
     assert account.authority.refused == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_running_cluster_gets_tags_and_loses_those_of_an_interrupted_run(
     account: StrictAccount,
     moto: Moto,

@@ -17,7 +17,7 @@ from tests.support.aws.every_kind import clients, prepare_every_kind
 from tests.support.aws.moto_server import REGION
 from tests.support.aws.show_day import quiet
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 THREE_ZONES = TEXT.replace(f"{REGION}b]", f"{REGION}b, {REGION}c]")
 NOT_IN_0_7_0 = (

@@ -119,7 +119,7 @@ def test_a_colleague_s_demo_must_be_named_and_no_demo_outlives_its_certificate(s
     assert len(running(moto)) == 1
 
 
-@pytest.mark.parametrize("call", [pytest.param(n, marks=() if n == 7 else pytest.mark.long) for n in range(2, 11)])
+@pytest.mark.parametrize("call", [pytest.param(n, marks=() if n == 7 else pytest.mark.release) for n in range(2, 11)])
 def test_after_a_crash_at_any_call_the_instance_ends_and_the_rest_can_be_removed(
     services: Aws, moto: Moto, call: int
 ) -> None:

@@ -132,8 +132,7 @@ def test_a_reset_starts_a_dead_node_and_restores_the_seeded_state(cluster):
     assert (reset["healed"], reset["beside"]) == (["started 1 node"], {})
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_nothing_is_lost_when_all_processes_are_killed(cluster):
     run = burst(cluster)["run"]
     for name in ("store-1", "collector-1", "redis-1"):
@@ -143,8 +142,7 @@ def test_nothing_is_lost_when_all_processes_are_killed(cluster):
     burst(cluster)
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 @pytest.mark.needs("chromium", "chromedriver")
 def test_the_audience_sees_its_question_race_to_a_proved_winner(new_page, tmp_path):
     from tests.support.presenter import presenter  # imported late: the quick tests need no Selenium
@@ -184,8 +182,7 @@ def test_the_audience_sees_its_question_race_to_a_proved_winner(new_page, tmp_pa
         assert page.browser.take_errors() == []
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_the_live_pages_faults_lose_nothing(cluster):
     for pressed in (["vote", "kill"], ["burst", "unplug"], ["count"]):
         for name in pressed:

@@ -56,7 +56,7 @@ from tests.support.aws.show_day import Crash
 from tests.support.aws.wire import FIXTURES, query_error
 from tests.support.checkouts import RELEASES, checkout, upgrades_since
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def with_show(ahead: timedelta) -> str:

@@ -14,7 +14,7 @@ import pytest
 
 from primetime.drivers.aws.autoscaling import ScheduledAction
 from primetime.providers.ec2 import parking
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.aws.season import GROUP, MINUTE, Season
 from tests.support.waiting import sleep_of_this_test
 
@@ -204,10 +204,10 @@ WEIGHTS = {
 
 
 @pytest.mark.parametrize(
-    ("number", "steps"), [(2, 20), *(pytest.param(number, 100, marks=pytest.mark.long) for number in (0, 1, 3))]
+    ("number", "steps"), [(2, 20), *(pytest.param(number, 100, marks=pytest.mark.release) for number in (0, 1, 3))]
 )
 def test_no_show_lacks_a_member_and_no_member_lacks_a_reason(season: Season, number: int, steps: int) -> None:
-    walk = Walk(season, f"{rotation.seed} {number}")
+    walk = Walk(season, f"{seeds.seed} {number}")
     chosen = walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=steps)
     for step in (Walk.follow_show, *chosen, *[Walk.leave_for_months] * (steps // 100)):
         step(walk)

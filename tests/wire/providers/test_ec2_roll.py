@@ -77,7 +77,7 @@ def test_it_stops_at_the_first_bad_member_and_the_others_still_serve(world: Simu
         world.roll()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_stopped_roll_can_be_resumed(world: SimulatedGroup) -> None:
     world.fails = True
     with pytest.raises(PrimetimeError, match="roll stopped"):
@@ -109,7 +109,7 @@ def test_a_stopped_roll_can_be_reverted(world: SimulatedGroup) -> None:
     assert images == {EVENING.image}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_finished_roll_can_be_reverted(world: SimulatedGroup) -> None:
     world.roll()
     world.roll(back=True)
@@ -127,7 +127,7 @@ def test_the_declaration_is_applied_first(world: SimulatedGroup) -> None:
         world.roll(edited)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_member_that_does_not_drain_stops_the_roll(world: SimulatedGroup, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("primetime.providers.ec2.scaling.roll.GOES_S", -1.0)
     world.drains = False
@@ -136,7 +136,7 @@ def test_a_member_that_does_not_drain_stops_the_roll(world: SimulatedGroup, monk
     assert len(world.serving()) == 2
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_group_at_its_maximum_is_replaced_too(world: SimulatedGroup) -> None:
     small = parse(CHANGED.replace("max: 12", "max: 2"), "evening.yml")
     up_down.up(world.services, small, quiet, wait=False)
@@ -159,7 +159,7 @@ def test_a_roll_is_refused_during_a_show_or_a_freeze(world: SimulatedGroup, monk
     assert world.roll() == []  # nothing is left to replace
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_roll_pauses_when_a_show_begins_and_can_be_resumed(
     world: SimulatedGroup, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -56,7 +56,7 @@ def test_a_freeze_holds_an_overrun_and_reports_its_start(season, tmp_path):
     assert (season.freeze(False), reported()) == (2, 0)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_end_of_a_freeze_applies_the_cluster_s_calendar_and_not_the_file_s(season):
     season.show_in(0, 4)
     season.up()
@@ -68,7 +68,7 @@ def test_the_end_of_a_freeze_applies_the_cluster_s_calendar_and_not_the_file_s(s
     assert (season.freeze(False), season.freeze(), season.size_after(300), season.freeze(False)) == (4, 4, 4, 2)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_end_of_a_freeze_follows_a_move_whose_up_has_failed_later(season):
     """Such an `up` leaves both times in the record, for the guards."""
     show = season.show_in(90, 4)
@@ -80,7 +80,7 @@ def test_the_end_of_a_freeze_follows_a_move_whose_up_has_failed_later(season):
     assert (season.freeze(), season.size_after(100), season.freeze(False), season.plan()) == (4, 4, 2, [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("days", [1, 40])
 def test_a_show_that_is_moved_to_three_weeks_ahead_is_scheduled_and_can_be_extended(season, days):
     season.show_in(days * 1440, 4)
@@ -92,7 +92,7 @@ def test_a_show_that_is_moved_to_three_weeks_ahead_is_scheduled_and_can_be_exten
     assert (season.plan(), season.size_after(21 * 1440), season.size_after(120), season.size_after(60)) == ([], 6, 6, 2)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_actions_of_an_earlier_version_no_longer_remove_members_at_the_lead(season):
     season.show_in(120, 4)
     season.up()
@@ -102,7 +102,7 @@ def test_the_actions_of_an_earlier_version_no_longer_remove_members_at_the_lead(
     assert (season.up(), season.plan(), season.size_after(120), season.size_after(120)) == (5, [], 5, 2)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_an_action_that_aws_runs_late_does_not_undo_an_extension(season):
     show = season.show_in(0, 4)
     season.up()
@@ -111,7 +111,7 @@ def test_an_action_that_aws_runs_late_does_not_undo_an_extension(season):
     assert season.up() == 4 and season.members() == members
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("call", ["ex_suspend", "ex_put_scheduled_action", "update_auto_scale_group", "ex_resume"])
 def test_an_interrupted_freeze_or_end_can_be_repeated(season, monkeypatch, call):
     def interrupt(*_, **__):
@@ -128,7 +128,7 @@ def test_an_interrupted_freeze_or_end_can_be_repeated(season, monkeypatch, call)
     assert season.plan() == season.group._suspended_processes == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_web_hosts_follow_a_moved_show(season):
     season.data["app"] = {"name": "page", "source": "page", "phones_per_s": 100}
     season.data["groups"]["web"] = dict(roles=["app/web"], size="c6i.large", cores=2, memory_mb=4096, min=1, max=9)
@@ -140,7 +140,7 @@ def test_web_hosts_follow_a_moved_show(season):
     assert sizes == [1, 4, 1] and season.plan() == []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_new_machine_takes_the_present_schedule_if_it_is_signed(season, tmp_path, capsys):
     show, file = season.show_in(180), tmp_path / "season.yml"
     file.write_text(season.topology.text)

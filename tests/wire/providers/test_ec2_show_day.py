@@ -46,7 +46,7 @@ def living(world: SimulatedGroup) -> Callable[[str], None]:
     return progress
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 9))])
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(2, 9))])
 def test_up_plan_scale_roll_and_down_reach_the_declared_state(
     seed: int,
     world: SimulatedGroup,

@@ -85,9 +85,9 @@ def down(services: Aws) -> None:
 
 
 STORMS = [
-    pytest.param({THROTTLED: 60}, id="throttled", marks=pytest.mark.long),
-    pytest.param({SILENT: 6}, id="half-open", marks=pytest.mark.long),
-    pytest.param({LOST: 25}, id="answers lost", marks=pytest.mark.long),
+    pytest.param({THROTTLED: 60}, id="throttled", marks=pytest.mark.release),
+    pytest.param({SILENT: 6}, id="half-open", marks=pytest.mark.release),
+    pytest.param({LOST: 25}, id="answers lost", marks=pytest.mark.release),
     pytest.param({THROTTLED: 20, RESET: 10, LOST: 8, SILENT: 1}, id="all at once"),
 ]
 

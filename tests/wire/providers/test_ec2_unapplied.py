@@ -8,7 +8,7 @@ from primetime.workflows.up import up
 from tests.support.aws.account import TEXT, StrictAccount, account
 
 __all__ = ["account"]
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def test_a_setting_differs_also_after_an_up_that_has_replaced_no_instance(account: StrictAccount) -> None:

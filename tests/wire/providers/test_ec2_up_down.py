@@ -447,7 +447,7 @@ def production(moto: Moto) -> Iterator[Cli]:
     yield Cli(Path("production"))
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_production_topology_can_be_created_and_removed(production: Cli) -> None:
     refused = production.run("up", check=False)
     assert (refused.returncode, "then add --yes" in refused.stderr) == (2, True)

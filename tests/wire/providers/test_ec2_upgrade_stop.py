@@ -9,7 +9,7 @@ from primetime.providers.ec2.resources.lookup import find
 from primetime.workflows.up import up
 from tests.support.aws.account import OPERATOR, TEXT
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def test_up_changes_a_cluster_only_after_the_stop_has_converged_it(account):

@@ -42,7 +42,7 @@ def test_a_weekly_show_has_a_year_of_actions_and_their_end_is_reported(season):
     assert season.skip_days(14) == 4 and "will have 2 of 4 members" in reported(season)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("size", ["c6i.large", ["c6i.large", "m6i.large"]])
 def test_a_suspended_process_and_a_withdrawn_image_are_reported(season, size):
     season.data["groups"]["collector"]["size"] = size
@@ -57,7 +57,7 @@ def test_a_suspended_process_and_a_withdrawn_image_are_reported(season, size):
     assert f"warning: {risk}" in lines and IMAGE in risk and "--newest-image" in risk
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_saved_plan_survives_a_day_but_no_edit_or_lost_action(season, tmp_path):
     (show := season.show_in(120, 4)).more["repeat"] = "daily"
     season.up()
@@ -76,7 +76,7 @@ def test_a_saved_plan_survives_a_day_but_no_edit_or_lost_action(season, tmp_path
     assert (season.up(saved=saved), season.skip_days(1), season.plan()) == (2, 2, [])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_an_earlier_policy_without_batches_still_schedules_and_freezes(season, monkeypatch):
     for call in ("ex_put_scheduled_actions", "ex_delete_scheduled_actions"):
         monkeypatch.setattr(season.console, call, Answers(PermissionMissing(Refusal("AccessDenied", "", call))))
@@ -85,7 +85,7 @@ def test_an_earlier_policy_without_batches_still_schedules_and_freezes(season, m
     assert (season.up(), season.freeze(), season.skip_days(31), season.skip_days(10)) == (2, 2, 4, 6)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_end_of_a_freeze_takes_no_member_from_the_next_show(season):
     season.data["groups"]["collector"]["roles"] += ["shipper", "guard"]
     season.show_in(-60, 6, "final")

@@ -207,7 +207,7 @@ def test_a_running_cluster_keeps_its_network(account: StrictAccount, theirs: Com
     assert changing_calls(account, since) == set()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_cluster_with_its_own_network_does_not_move(account: StrictAccount, theirs: Company) -> None:
     account.up(TEXT.replace("203.0.113.7", JUMP_ADDRESS))
     since = len(account.proxy.seen)

@@ -24,7 +24,7 @@ from tests.support.aws.show_day import EVENING, lose, quiet
 from tests.support.aws.topologies import QUIET
 from tests.support.aws.wire import ec2_error
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture

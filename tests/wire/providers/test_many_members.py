@@ -34,7 +34,7 @@ def members(services):
     return {member.id: member.state for member in services.scaling.list_auto_scale_group_members(GROUP)}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_75_members_serve_although_a_third_of_their_calls_is_throttled(cluster, tmp_path):
     services, proxy, _ = cluster
     services.scaling.update_auto_scale_group(GROUP, MinSize=75, DesiredCapacity=75)

@@ -98,8 +98,7 @@ def test_nodes_are_replaced_in_turn_and_keep_address_and_disk(account: StrictAcc
     cluster.assert_replaced()
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 @pytest.mark.parametrize("action", ["TerminateInstances", "RunInstances", "AttachVolume", "DeleteTags"])
 def test_an_interrupted_replacement_is_completed(account: StrictAccount, action: str) -> None:
     cluster = Cluster(account)
@@ -112,8 +111,7 @@ def test_an_interrupted_replacement_is_completed(account: StrictAccount, action:
     cluster.assert_replaced()
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_no_node_is_deleted_while_that_is_unsafe(account: StrictAccount) -> None:
     def show_begins() -> None:
         raise PrimetimeError("on air")
@@ -140,7 +138,7 @@ def test_no_node_is_deleted_while_that_is_unsafe(account: StrictAccount) -> None
     assert cluster.behind() == ["cache-2"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_node_whose_address_was_taken_gets_another(account: StrictAccount) -> None:
     cluster = Cluster(account)
     account.patch.setattr(replacement, "RELEASED_S", 0)
@@ -151,8 +149,7 @@ def test_a_node_whose_address_was_taken_gets_another(account: StrictAccount) -> 
     assert cluster.behind() == []
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_data_without_a_disk_is_refused_before_any_change(account: StrictAccount) -> None:
     cluster = Cluster(account, CACHE.replace(", disk_gb: 20", ""))
     with pytest.raises(NotAsDeclared, match="would lack the data on the root disk of cache-1"):
@@ -160,7 +157,7 @@ def test_data_without_a_disk_is_refused_before_any_change(account: StrictAccount
     assert find(cluster.services, "evening") == cluster.before
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_members_are_behind_until_they_are_replaced(account: StrictAccount) -> None:
     cluster = Cluster(account, TEXT.partition("  master:")[0].replace(IMAGE, "bookworm"))
     old = cluster.behind()
@@ -169,8 +166,7 @@ def test_members_are_behind_until_they_are_replaced(account: StrictAccount) -> N
     assert (len(old), cluster.behind(), len(live.machines(cluster.services, cluster.topology))) == (2, old, 3)
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_the_spool_of_a_fixed_collector_is_deleted_only_when_it_is_empty(account: StrictAccount) -> None:
     cluster = Cluster(account, CACHE.replace("[redis]", "[collector, shipper], spool_gb: 20"))
     spools = {machine.spool for machine in live.machines(cluster.services, cluster.topology)}

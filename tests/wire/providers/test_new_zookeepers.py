@@ -15,7 +15,7 @@ from primetime.topology.ec2 import names as ec2_names
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT
 from tests.support.aws.answers import Answers
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 ONE = TEXT + "  quorum: {roles: [zookeeper], size: m6i.large, cores: 2, memory_mb: 8192, count: 1, disk_gb: 20}\n"
 THREE = TEXT + ONE.removeprefix(TEXT).replace("count: 1", "count: 3")

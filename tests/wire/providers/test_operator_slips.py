@@ -12,7 +12,7 @@ import pytest
 
 from primetime.core.paths import home
 from primetime.machines.local import expiry
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.servers.programs import program
 from tests.support.slipping_operator import (
     CLOUD,
@@ -28,7 +28,7 @@ from tests.support.slipping_operator import (
 )
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PROTECTIONS = ("protect_data", "protect_shows")
 OF_STORE = ("show delete --old --yes", "show delete tonight --yes", "demo reset", "down --yes --purge")
@@ -138,7 +138,7 @@ def test_data_goes_only_from_the_named_cluster_and_only_by_its_applied_rules(mot
     program("nginx")  # skips where nothing can be fetched
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("PRIMETIME_PROJECT", raising=False)
-    walk = Walk(Project(tmp_path), random.Random(rotation.seed))
+    walk = Walk(Project(tmp_path), random.Random(seeds.seed))
     steps = [partial(walk.slip, name, slip) for name, slip in product(CLUSTERS, SLIPS)]
     steps += [walk.expire_with_another_file, walk.forget_during_restore, walk.forget_without_the_disk]
     walk.draw.shuffle(steps)

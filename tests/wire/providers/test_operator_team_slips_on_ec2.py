@@ -11,7 +11,7 @@ from primetime.core import notices
 from primetime.core.terminal.console import Console
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.boot import config_bundle
-from tests.support import rotation
+from tests.support import seeds
 from tests.support.aws.bundles import bundled_topology, only_topology
 from tests.support.aws.moto_server import REGION
 from tests.support.aws.rolling import GROUP, SimulatedGroup
@@ -21,7 +21,7 @@ from tests.support.simulated_ec2.hooks import acting
 from tests.support.slipping_team import FILE, TeamWalk
 from tests.support.team import new_key
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 
 class OnEc2(TeamWalk):
@@ -31,7 +31,7 @@ class OnEc2(TeamWalk):
         self.capsys = capsys
         self.group = SimulatedGroup(up_down.services(EVENING), boto3.client("autoscaling", REGION))
         operators = {"first": new_key(folder / ".ssh/id_ed25519"), "former": new_key(folder / "key")}
-        super().__init__(folder, yaml.safe_load(QUIET) | {"operators": operators}, random.Random(rotation.seed))
+        super().__init__(folder, yaml.safe_load(QUIET) | {"operators": operators}, random.Random(seeds.seed))
 
     def run(self, clone, line):
         self.group.asked = 0

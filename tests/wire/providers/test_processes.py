@@ -41,8 +41,7 @@ def serving_endpoint(cluster):
     return address, int(port)
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_up_restarts_a_node_only_for_a_new_configuration(cluster):
     pid = cluster.node("redis-1").pid_of("redis")
     assert (cluster.json("plan")["steps"], cluster.json("up")["changed"]) == ([], 0)

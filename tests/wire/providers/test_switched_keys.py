@@ -119,7 +119,7 @@ def test_all_keys_at_once(team):
     assert team.switch(team.without(*KEYS)) == bare
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_each_key_goes_and_returns_with_the_same_machines(team):
     complete = team.create(team.page)
     for key in KEYS:
@@ -127,7 +127,7 @@ def test_each_key_goes_and_returns_with_the_same_machines(team):
         assert team.switch(team.page) == complete, key
 
 
-@pytest.mark.long  # it creates a cluster for each key
+@pytest.mark.release  # it creates a cluster for each key
 def test_each_key_alone(team):
     complete = team.create(team.page)
     for key in KEYS:
@@ -136,7 +136,7 @@ def test_each_key_alone(team):
         assert team.switch(team.page) == complete, f"{key} on"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_other_values_of_the_keys(team):
     team.create(team.page)
     other = team.without() | {"dns": "quiz.example.org", "controllers": ["203.0.113.8/32"], "shows": ["drill"]}
@@ -145,7 +145,7 @@ def test_other_values_of_the_keys(team):
     assert team.switch(other) == team.create(other)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     before = team.create(team.page)
     team.page["groups"]["store"]["count"] = 5
@@ -154,7 +154,7 @@ def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     assert after["node", "store-4"]["zone"] != after["node", "store-5"]["zone"]
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     before = team.create(team.page)
     for change in ({"network": "10.41.0.0/20"}, {"zones": team.page["zones"][:2]}):
@@ -167,7 +167,7 @@ def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     assert team.state()["network", NAME] == {"cidr": "10.41.0.0/20"}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_down_lists_no_losses_if_only_the_cluster_s_record_protects_the_data(team, capsys):
     team.create(team.page)
     edited = replace(team.topology, protect_data=False)

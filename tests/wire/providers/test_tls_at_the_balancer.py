@@ -74,8 +74,7 @@ def test_a_requested_certificate_survives_an_interruption_and_goes_with_down(acc
     assert (arns(acm), account.authority.refused) == ({foreign}, [])
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_a_running_cluster_changes_from_its_own_certificate_to_acm_and_back(account, acm, tmp_path):
     own = f"{TEXT}dns: {NAME}\nsettings: {{collector_certificate: given, collector_plain: on}}\n"
     before = listeners(account.up(own))

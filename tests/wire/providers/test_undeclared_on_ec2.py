@@ -65,8 +65,7 @@ def test_groups_are_removed_one_by_one(account: StrictAccount, monkeypatch: pyte
     assert account.authority.refused == []
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     account.up(topology_text(MASTER, QUORUM))
     services, smaller = account.as_user(OPERATOR), parse(topology_text(QUORUM.replace("count: 3", "count: 1")), "t.yml")
@@ -82,7 +81,7 @@ def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     assert find(services, "evening").keys() == before.keys()
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_moving_member_keeps_its_ports_until_a_converge(account: StrictAccount) -> None:
     account.up(topology_text(QUORUM))
     text = topology_text(QUORUM.replace("quorum", "other"), QUORUM.replace("zookeeper", "base"))

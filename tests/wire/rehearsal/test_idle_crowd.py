@@ -10,7 +10,7 @@ from primetime.rehearsal.plan import Burst, Plan
 from primetime.rehearsal.worker_messages import ACKED
 from tests.support.servers.collector_server import SHOW, collector
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def send(addresses, trust=None):

@@ -17,7 +17,7 @@ from tests.support import conda_forge
 from tests.support.servers.collector_server import Server, collector, compact, event
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs k6, tsung, ApacheBench, and JMeter, which Maven fetches once
+pytestmark = pytest.mark.release  # needs k6, tsung, ApacheBench, and JMeter, which Maven fetches once
 
 PEOPLE, EVENTS = 40, 120
 JMETER = REPO / "tests" / "wire" / "jmeter" / "pom.xml"

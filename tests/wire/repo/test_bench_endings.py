@@ -13,7 +13,7 @@ from primetime.core.paths import REPO, child_environment
 from primetime.core.subprocesses import is_running
 from tests.support.waiting import stretch, wait_for, wait_until_blocked
 
-pytestmark = [pytest.mark.quick, pytest.mark.skipif(sys.platform != "linux", reason="only Linux adopts orphans")]
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux adopts orphans")
 
 # The real command line. Its benchmark starts a daemon whose parent has gone, like the worker of a killed nginx.
 COMMAND = """

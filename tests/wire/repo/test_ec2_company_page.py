@@ -16,7 +16,7 @@ from tests.support.docs.documented import texts, typed
 PAGE = "docs/hosts/connections.md"
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_page_creates_and_removes_a_cluster_in_an_existing_network(moto: Moto, tmp_path: Path) -> None:
     theirs = company(moto.url)
     [text] = (text for text in texts(PAGE, "yaml") if "vpc:" in text)

@@ -15,7 +15,7 @@ from tests.support.docs.ec2_page import Reader
 NEED_HOSTS = ("converge", "verify", "rehearse", "ledger", "show report", "backup", "archive")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_page_leads_to_a_first_show(moto: Moto, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     price = {"priceDimensions": {"a": {"pricePerUnit": {"USD": "0.1"}}}}
     product = json.dumps({"product": {"attributes": {}}, "terms": {"OnDemand": {"a": price}}})

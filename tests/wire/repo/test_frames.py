@@ -279,7 +279,7 @@ def test_the_film_has_the_approved_frames_and_is_the_same_when_made_again(film: 
     assert (part.status_code, part.get_data()) == (206, b"ftyp")
 
 
-@pytest.mark.parametrize("number", [50, pytest.param(500, marks=pytest.mark.long)])
+@pytest.mark.parametrize("number", [50, pytest.param(500, marks=pytest.mark.release)])
 def test_workers_killed_at_any_moment_make_each_frame_once(
     film: Any, running: frames.Cloud, tmp_path: Path, number: int
 ) -> None:

@@ -13,7 +13,7 @@ from bench.ports import free_port
 from tests.support.servers import frames
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # a browser is not on every machine
+pytestmark = pytest.mark.release  # a browser is not on every machine
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ from primetime.core.paths import REPO
 from primetime.project.scaffolds import pipelines
 from primetime.topology import load
 
-pytestmark = pytest.mark.long  # Maven brings the library the first time
+pytestmark = pytest.mark.release  # Maven brings the library the first time
 
 # What Groovy of the library's time reaches into, by reflection, on Java 17.
 OPENED = ("java.lang", "java.util", "java.util.stream")
@@ -93,7 +93,7 @@ def test_every_night_each_role_is_validated_and_the_slow_tests_run(library: Path
     assert (found["failed"], names(found)[-1]) == (None, "junit")
     assert shells(found) == [
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
-        ".ci/run --all --minutes 240 --junit reports",
+        ".ci/run --release --junit reports",
     ]
 
 

@@ -14,7 +14,7 @@ from primetime.project.scaffolds.pipeline_location import Location
 from primetime.topology import load
 from tests.support import conda_forge
 
-pytestmark = pytest.mark.long  # the first run installs both programs
+pytestmark = pytest.mark.release  # the first run installs both programs
 
 ACTIONLINT, CHECK_JSONSCHEMA = "1.7.12", "0.40.0"
 TOPOLOGIES = ("production", "demo", "ha")  # with and without credentials for AWS, and one that is not deployed

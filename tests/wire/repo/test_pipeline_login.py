@@ -106,7 +106,7 @@ def test_a_token_replaces_the_key_for_an_ssh_address(runner):
     assert "HEAD" in run_step(runner, "upgrade", 0, CI_JOB_TOKEN=TOKEN)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_pip_installs_with_a_token_and_the_step_names_a_missing_one(runner):
     assert "set CI_GIT_TOKEN" in run_step(runner, "install", 1, CI_GIT_TOKEN="")
     run_step(runner, "install", 0, CI_GIT_TOKEN=TOKEN)

@@ -24,7 +24,7 @@ groups:
 """
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_saved_plan_of_up_is_the_only_one_that_is_applied(moto: Moto, tmp_path: Path) -> None:
     project = Project(tmp_path, REPO / "bin")
     project.write("primetime.toml", "")

@@ -10,7 +10,7 @@ from primetime.artifacts import bundle
 from primetime.core.distributions import DISTRIBUTIONS
 from tests.support.hosts.like_ubuntu import python_of
 
-pytestmark = pytest.mark.long  # downloads two Pythons, and wheels for each
+pytestmark = pytest.mark.release  # downloads two Pythons, and wheels for each
 
 AGENTS = {
     "shipper": (bundle.STREAMING_SHIPPER, "primetime.agents.shipper"),

@@ -13,7 +13,7 @@ from tests.support.projects import INSTALLED_STEPS
 from tests.support.shell import rust_tools
 from tests.support.shell.scripts import PIPELINE, options, scripts
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("mmdebstrap")]  # downloads packages of Debian's next release
+pytestmark = [pytest.mark.release, pytest.mark.needs("mmdebstrap")]  # downloads packages of Debian's next release
 
 BUILT_IN = {"echo", "printf", "test", "true", "false", "pwd"}  # to the shell
 SYSTEM = {

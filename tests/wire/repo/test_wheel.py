@@ -28,7 +28,7 @@ def test_the_wheel_has_its_type_marker_the_clients_and_a_manual_that_opens(tmp_p
     assert subprocess.check_output(link, cwd=tmp_path, env=environment, text=True) == "## Of this copy\n"
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("pipx", "repository")
 def test_the_manual_s_commands_of_pipx_install_upgrade_and_uninstall(tmp_path: Path) -> None:
     _, install, ensure_path, upgrade, uninstall = re.findall(

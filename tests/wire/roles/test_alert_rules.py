@@ -85,7 +85,7 @@ def test_an_alert_that_would_stop_prometheus_is_named(mistake, named, monkeypatc
     assert (verdict, [named in problem for problem in problems]) == (("failed", [True]) if named else ("ok", []))
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize("claim", live_show.SCENARIOS)
 def test_all_pages_together_open_one_incident_for_each_cause(claim: str, tmp_path: Path) -> None:
     scenario, step = live_show.SCENARIOS[claim], f"{live_show.STEP_S}s"

@@ -60,7 +60,7 @@ def client(service, account, proxy):
     return session.client(service, endpoint_url=account.proxy.url)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_app_has_its_bucket_but_not_the_key(account):
     topology = account.up(text())
     bucket = ec2_names.app_bucket("evening", "pictures", REGION, account.as_user(OPERATOR).account)
@@ -78,7 +78,7 @@ def test_the_app_has_its_bucket_but_not_the_key(account):
         assert not proxy.renew() and from_role(metadata) == session
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_if_aws_denies_the_session_the_app_gets_no_credentials(account):
     account.up(text(buckets=()))
     with role_proxy(account, account.declare(text())) as proxy:

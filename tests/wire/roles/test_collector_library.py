@@ -100,7 +100,7 @@ def test_processes_go_on_without_a_compiler_and_say_so(tmp_path, monkeypatch):
     assert "are slower without their compiled library: pip could not" in sent[-1]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("libfuzzer")
 def test_the_fuzzer_finds_no_fault_and_lua_agrees_on_its_corpus(tmp_path):
     command = [sys.executable, "-m", "tests.support.fuzzing", tmp_path, "-seed=1", "-runs=300000"]

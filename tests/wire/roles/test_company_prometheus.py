@@ -18,7 +18,7 @@ from roles.monitoring.settings import Monitoring
 from tests.support.servers.prometheus_server import prometheus_server
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 GLOBAL = {"scrape_interval": "1s", "scrape_timeout": "1s"}
 

@@ -31,7 +31,7 @@ from tests.support.servers.company_proxy import DOMAIN, PASSWORD, USER, company_
 from tests.support.waiting import wait_for
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.needs("prometheus-alertmanager")
 @pytest.mark.parametrize("password", [PASSWORD, "an old p@ssword: #1/ü"])
 def test_a_trial_reaches_outside_channels_only_with_the_proxy_s_password(tmp_path, password):

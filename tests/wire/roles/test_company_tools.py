@@ -58,8 +58,7 @@ def test_a_url_without_a_port_has_that_of_its_scheme() -> None:
     assert outgoing.rules(outgoing.declared_urls(["monitoring"], data, pytest.fail, {}), ()) == [("", 443)]
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 @pytest.mark.parametrize(("channel", "receivers"), [("video", "own-video"), ("sound", "slack,people")])
 def test_an_alert_goes_only_to_its_own_channel_if_there_is_one(tmp_path: Path, channel: str, receivers: str) -> None:
     settings = Monitoring(notify={"page": ["slack"]}, own_channels={"video": "slack"})

@@ -28,7 +28,7 @@ from tests.support.monitoring.screens import new_evening, running, show
 from tests.support.monitoring.written_prometheus import WrittenPrometheus, written_prometheus
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("prometheus", "prometheus-alertmanager", "chromium")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("prometheus", "prometheus-alertmanager", "chromium")]
 
 COLLECTORS = 8
 STUB = "does not include"

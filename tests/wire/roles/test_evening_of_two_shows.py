@@ -18,7 +18,7 @@ from roles.collector import verify
 from tests.support.monitoring.two_shows import KEY, LARGE, SMALL, App, Evening
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("prometheus", "prometheus-blackbox-exporter")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("prometheus", "prometheus-blackbox-exporter")]
 
 QUIET_S = 80  # longer than a window and the duration of a page
 PAGED_WITHIN_S = 120

@@ -22,7 +22,7 @@ from tests.support.monitoring.written_prometheus import written_prometheus
 from tests.support.servers.prometheus_server import prometheus_server
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 # Each alert fires, and has no label of a target, which is the hardest case for a selector of the federation.
 FIRING = [replace(each, expression="vector(1)", lasts_s=0) for each in alerts.of(alerts.alerts_by_role())]

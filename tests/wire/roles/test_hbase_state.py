@@ -16,7 +16,7 @@ from roles.hbase.verify import cluster_metrics
 from roles.java import promises as java
 from tests.support.hbase import loopback
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 STANDBY = "127.0.0.2"
 
@@ -48,7 +48,6 @@ def test_the_error_of_a_standby_master_does_not_fail_a_check(hbase):
         cluster_metrics(node(STANDBY))
 
 
-@pytest.mark.gate
 def test_a_disabled_table_is_noticed_and_enabled(hbase):
     admin.create_table(*hbase.gateway, "events", [])
     assert tables.list_disabled(*hbase.gateway, ["events"], admin.TIMEOUT_S) == []

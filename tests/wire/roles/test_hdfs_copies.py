@@ -13,7 +13,7 @@ from tests.support.monitoring.metric_names import used_by_alerts
 from tests.support.servers.hdfs_server import JOURNAL, NAMENODE, SECOND, WITHIN_S, Hdfs
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 HOLDS = runpy.run_path(str(REPO / "primetime/agents/standalone/java/wait_for.py"))["holds"]
 # Leaves a file open, and then has it closed, as HBase does with a log that has lost a DataNode.

@@ -29,7 +29,7 @@ from tests.support.monitoring.live_show import START, STORE, WAREHOUSE, collecto
 from tests.support.monitoring.written_prometheus import WrittenPrometheus, written_prometheus
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 HEALTHY = {START: 0, up("monitoring", "watch-1"): 1, collector("ready"): 1}
 QUICKER = {"MonitoringBlind": {"window_s": 8}, "Watchdog": {"window_s": 8}}

@@ -132,7 +132,7 @@ def test_promtool_accepts_the_configuration(found: Inventory, tmp_path: Path) ->
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_new_members_are_scraped_and_terminated_ones_are_not(watching: Watching) -> None:
     watching.wait_until_it_asks_whom_it_should(members=2)
     up_down.scale(watching.services, WATCHED, "collector", 3, quiet)
@@ -141,14 +141,14 @@ def test_new_members_are_scraped_and_terminated_ones_are_not(watching: Watching)
     watching.wait_until_it_asks_whom_it_should(members=2)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_machine_for_a_new_image_is_not_scraped(watching: Watching) -> None:
     [first, *_] = watching.services.scaling.list_auto_scale_group_members("evening-collector")
     watching.client("ec2").create_tags(Resources=[first.id], Tags=[{"Key": BAKE, "Value": "0123456789ab"}])
     watching.wait_until_it_asks_whom_it_should(members=1)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_its_instance_role_allows_the_discovery_and_nothing_else(watching: Watching) -> None:
     """Signed by the role's own credentials, with what `up` allows it and no more."""
     watching.aws.check_signatures(after=0)

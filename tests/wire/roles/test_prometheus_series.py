@@ -90,7 +90,7 @@ def found(prometheus: str, expression: str) -> list[dict[str, Any]]:
         return []
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_an_alert_with_a_duration_fires_although_the_namenode_changes_its_labels(prometheus: str) -> None:
     wait_for(lambda: bool(found(prometheus, f'ALERTS{{alertname="{HOLDS.name}", alertstate="firing"}}')), "it fires")
     seen = found(prometheus, "count_over_time(fs_namesystem_under_replicated_blocks[1m])")

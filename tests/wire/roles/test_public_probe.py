@@ -28,7 +28,10 @@ from tests.support.production import PRODUCTION
 from tests.support.servers.prometheus_server import prometheus_server
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("namespaces", "mount", "prometheus", "prometheus-blackbox-exporter")]
+pytestmark = [
+    pytest.mark.release,
+    pytest.mark.needs("namespaces", "mount", "prometheus", "prometheus-blackbox-exporter"),
+]
 
 CLONE_NEWNET = 0x40000000
 NAME, ALIVE, DEAD = "vote.show.test", "127.0.0.2", "127.0.0.3"

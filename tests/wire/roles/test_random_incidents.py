@@ -26,7 +26,7 @@ from tests.support.monitoring.first_page import read_card
 from tests.support.monitoring.two_shows import LARGE, SMALL
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("prometheus", "prometheus-blackbox-exporter")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("prometheus", "prometheus-blackbox-exporter")]
 
 SEED = 1
 FAILED_S = 20

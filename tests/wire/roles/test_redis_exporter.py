@@ -15,7 +15,7 @@ from roles.redis.settings import RedisExporter
 from tests.support.servers.redis_sentinels import PASSWORDS, Replicated
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]
+pytestmark = pytest.mark.release
 
 
 def test_it_counts_the_gaps(tmp_path):

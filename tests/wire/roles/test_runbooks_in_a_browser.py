@@ -8,7 +8,7 @@ from tests.support.monitoring.pages import page_options
 from tests.support.monitoring.written_prometheus import written_prometheus
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.needs("prometheus", "chromium")]
+pytestmark = [pytest.mark.release, pytest.mark.needs("prometheus", "chromium")]
 
 IN_WINDOW = """return [...document.querySelectorAll("h1, h2")].filter((heading) => {
   const box = heading.getBoundingClientRect();

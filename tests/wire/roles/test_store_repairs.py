@@ -29,7 +29,7 @@ from tests.support.servers.hdfs_server import NAMENODE as NAMENODE_ADDRESS
 from tests.support.servers.hdfs_server import SECOND, Hdfs
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 NETWORK = f"127.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
 ADMIN, HA_ADMIN = (f"org.apache.hadoop.hdfs.tools.{name}" for name in ("DFSAdmin", "DFSHAAdmin"))

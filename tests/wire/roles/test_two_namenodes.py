@@ -11,7 +11,7 @@ import pytest
 from roles.hdfs.settings import HdfsJournalnode, HdfsNamenode
 from tests.support.hbase.namenodes import JOURNALNODE, NAMENODE, Machine, unpacked
 
-pytestmark = pytest.mark.long  # a dozen JVMs, one after the other
+pytestmark = pytest.mark.release  # a dozen JVMs, one after the other
 
 NETWORK = f"127.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
 SHELL, ADMIN = "org.apache.hadoop.fs.FsShell", "org.apache.hadoop.hdfs.tools.DFSHAAdmin"

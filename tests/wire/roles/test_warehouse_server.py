@@ -116,8 +116,7 @@ def test_tls_is_offered_and_required_only_by_the_setting(
             is_encrypted("disable")
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 @pytest.mark.needs("users")
 def test_the_next_version_loads_only_a_whole_and_current_dump(request: pytest.FixtureRequest) -> None:
     """The installed PostgreSQL plays both versions, as 1 and 2. The last line of the start script is left out."""

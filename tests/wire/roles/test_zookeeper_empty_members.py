@@ -15,7 +15,7 @@ from roles.zookeeper.settings import Zookeeper
 from tests.support.hbase.namenodes import Machine, unpacked
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 PEERS = [(number, Peer(f"127.0.78.{number}", f"127.0.78.{number}")) for number in (1, 2, 3)]
 LOG4J = """log4j.rootLogger=INFO,out

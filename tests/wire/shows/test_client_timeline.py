@@ -126,7 +126,7 @@ return boxes.some((box) => box.scrollHeight > box.clientHeight + 1) || document.
 """
 
 
-@pytest.mark.long  # needs browsers
+@pytest.mark.release  # needs browsers
 @pytest.mark.parametrize("language", languages())
 def test_the_live_page_and_its_recording_draw_the_timeline(
     browser, prometheus: Prometheus, tmp_path: Path, language: str

@@ -9,7 +9,7 @@ import pytest
 from tests.support.servers.process_cluster import process_cluster
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 SHOW = "quiz-20261121"
 UNKNOWN = f"show quiz is neither declared nor stored: choose from {SHOW}, other"
 

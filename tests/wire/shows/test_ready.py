@@ -326,12 +326,12 @@ def test_a_stream_that_is_not_read_is_a_no_go(cluster: ReadyCluster) -> None:
     see_each_named(cluster, [(gauges(HEALTHY | {TICKET % ("StreamBehind", 1): 1}), {"firing": "not being read"})])
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_other_causes_are_named(cluster: ReadyCluster) -> None:
     see_each_named(cluster, MORE_BREAKS)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_manual_shows_a_real_no_go(cluster: ReadyCluster) -> None:
     with certificate(NAME, 3)(cluster), backups(2 * DAY, DAY)(cluster):
         code, text = cluster.printed()
@@ -374,7 +374,7 @@ class Recorder(BaseHTTPRequestHandler):
         pass
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_timer_sends_one_result_for_each_broadcast_with_the_host_s_permissions(
     cluster: ReadyCluster, tmp_path: Path
 ) -> None:

@@ -16,7 +16,7 @@ from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import SIZES, open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 AXE = (Path(selenium_axe_python.__file__).parent / "axe-core" / "axe.min.js").read_text()
 RUN = """

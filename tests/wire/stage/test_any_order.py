@@ -174,8 +174,7 @@ def test_no_key_is_dropped_no_vote_is_lost_and_the_figures_agree(meeting, seed):
     Presenter(meeting).play(seed)
 
 
-@pytest.mark.long  # needs browsers
-@pytest.mark.gate
+@pytest.mark.release  # needs browsers
 @pytest.mark.parametrize("seed", [100, 101])
 def test_the_same_in_a_browser(browser, meeting, seed):
     PresenterInBrowser(meeting, browser).play(seed)

@@ -83,7 +83,7 @@ def test_while_postgresql_is_away_the_last_one_stays(warehouse: PostgresServer) 
     assert curve.read() == last
 
 
-@pytest.mark.long  # needs browsers
+@pytest.mark.release  # needs browsers
 def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(
     browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -27,7 +27,7 @@ from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import NOW_MS, SIZES, collectors, open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 OVERFLOWING = """
 const words = ["header *", ".hero p:not(#counted)", ".proof dd", ".proof dt", "#buttons button", ".phones b",
@@ -409,7 +409,6 @@ def test_the_page_follows_preferences_for_dark_mode_and_reduced_motion(browser: 
     assert browser.execute_script("return document.getAnimations().length") == 0
 
 
-@pytest.mark.gate
 def test_nothing_missing_needs_a_store_that_answers_and_no_doubt(browser: Any, running: Running) -> None:
     open_(browser, running)
     for damage, mark in (
@@ -422,7 +421,6 @@ def test_nothing_missing_needs_a_store_that_answers_and_no_doubt(browser: Any, r
         assert (text(browser, "missing") == "0") == (not damage)
 
 
-@pytest.mark.gate
 def test_no_tick_while_a_collector_is_away_or_events_are_not_compared(browser: Any, running: Running) -> None:
     def shows(*figures: str) -> None:
         wait_for(lambda: tuple(text(browser, each) for each in ("waiting", "missing", "mark")) == figures, figures[-1])

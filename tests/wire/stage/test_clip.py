@@ -164,7 +164,7 @@ def test_the_live_page_is_told_why_there_is_no_clip(tmp_path: Path, monkeypatch:
         assert request(f"{PLAIN}/clip.wav", Authorization=f"Bearer {token}") == (503, b"pip could not install numpy")
 
 
-@pytest.mark.long  # needs Chromium
+@pytest.mark.release  # needs Chromium
 def test_a_phone_that_hears_the_clip_opens_the_question_at_its_moment_and_votes(tmp_path: Path) -> None:
     sound = numpy().frombuffer(ffmpeg("-i", clip.ensure_clip(SHOW), "-ar", RATE, "-f", "f32le", "-"), "<f4")
     questions = {question.text: question for question in clip.QUESTIONS}

@@ -18,7 +18,7 @@ from tests.support.servers.stage import NODES, FakeReadings, stage
 from tests.support.stage_page import collectors, open_, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs Chromium, and takes its time
+pytestmark = pytest.mark.release  # needs Chromium, and takes its time
 
 STEP_S, STEP = 0.25, 5_000  # 20,000 events a second
 EVENTS = 1_200_000  # a busy machine takes longer, and does the same work

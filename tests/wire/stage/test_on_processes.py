@@ -31,7 +31,7 @@ from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.stage_page import press, sized, text
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 @pytest.fixture(scope="module")

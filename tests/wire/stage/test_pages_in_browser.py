@@ -46,7 +46,7 @@ from tests.support.stage_page import SIZES, open_, press, sized, text
 from tests.support.viewers import viewer
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 LOGO = (
     '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 9 9"><circle cx="4.5" cy="4.5" r="4" fill="#f5c518"/></svg>'
@@ -286,7 +286,6 @@ return [...document.querySelectorAll("main button")].map((row) => getComputedSty
 """
 
 
-@pytest.mark.gate
 def test_the_finale_fills_the_full_screen_and_a_phone_marks_the_winner(browser, engine, readings, tmp_path):
     spec, hbase, folder = POLLS["teams"], ReadHbase(), os.environ.get("STAGE_SCREENSHOTS", tmp_path)
     operator, room = Operator(None, hbase, spec), Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True)
@@ -323,7 +322,6 @@ def test_the_finale_fills_the_full_screen_and_a_phone_marks_the_winner(browser, 
         leave(browser)
 
 
-@pytest.mark.gate
 def test_a_new_link_works_in_the_old_tab(browser):
     with stage() as running:
         browser.get(f"http://127.0.0.1:{running.port}/#of-the-last-start")

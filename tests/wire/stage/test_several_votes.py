@@ -17,7 +17,7 @@ from tests.support.servers.stage import stage
 from tests.support.stage_page import sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 TEAMS = {"a": "Team Berlin", "b": "Team Hamburg", "c": "Team Munich"}
 ROWS = """
@@ -92,7 +92,6 @@ def test_the_votes_left_survive_a_reload_an_outage_and_a_move(browser):
         screenshot(browser, "secret-result-several")
 
 
-@pytest.mark.gate
 def test_a_changed_vote_outranks_and_does_not_look_like_the_secret_winner(browser):
     with open_poll(browser, 1) as (operator, _, ranked):
         tap(browser, 0)

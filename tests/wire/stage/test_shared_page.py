@@ -23,7 +23,7 @@ from tests.support.servers.process_cluster import process_cluster
 from tests.support.suite.capabilities import require
 from tests.support.waiting import CLUSTER_S, TIMEOUT_S, stretch, wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 # The laptop has two addresses on its link to the room. The second one stands for a router or a container's host.
 LAPTOP, FORWARDER, PHONE = "10.251.83.1", "10.251.83.2", "10.251.83.9"
@@ -114,7 +114,6 @@ def forwarded(target):
             server.shutdown()
 
 
-@pytest.mark.gate
 def test_the_room_reaches_a_shared_page_and_no_other(cluster, room):
     port = free_port()
     phones = Phones(room, f"{LAPTOP}:{port}")
@@ -126,7 +125,6 @@ def test_the_room_reaches_a_shared_page_and_no_other(cluster, room):
         hold_a_vote(url, phones)
 
 
-@pytest.mark.gate
 def test_the_room_reaches_a_public_page_through_a_forwarded_port(cluster, room):
     port = free_port()
     with forwarded((LAPTOP, port)) as public, forwarded((LAPTOP, port)) as unnamed:

@@ -17,7 +17,7 @@ from tests.support.stage_meeting import GOAL, meeting_in
 from tests.support.stage_page import open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 SIZES = ((320, 568), (820, 1180), (1280, 720))
 RELEASED = Path(__file__).parent / "recording-0.11.0.json"

@@ -13,7 +13,7 @@ from tests.support.servers.static_files import served
 from tests.support.stage_page import open_, text
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.long, pytest.mark.gate]  # needs browsers
+pytestmark = pytest.mark.release  # needs browsers
 
 
 @pytest.fixture(scope="module")

@@ -16,7 +16,7 @@ from roles.hbase import regions, verify
 from roles.hbase.declared_tables import missing_splits, salt_splits
 from roles.hbase.settings import HbaseMaster
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 
 def test_a_grown_table_gets_the_regions_of_a_new_one_and_keeps_its_rows(real_hbase):

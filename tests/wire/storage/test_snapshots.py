@@ -20,7 +20,7 @@ from tests.support.hbase.loopback import LoopbackHbase
 from tests.support.hbase.tools import PAGE
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.long
+pytestmark = pytest.mark.release
 
 RESTORED = ("events", "deadletters", "ledger")
 MERGED = ("forgotten", "polls")

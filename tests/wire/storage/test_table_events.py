@@ -47,8 +47,7 @@ def with_scanned_bytes(question, *arguments, **options):
         return question(*arguments, **options), sum(sizes)
 
 
-@pytest.mark.long
-@pytest.mark.gate
+@pytest.mark.release
 def test_questions_read_no_more_in_a_larger_show_with_a_longer_ledger(hbase, tmp_path):
     def final_count():
         count, verdict = count_and_compare(hbase, POLL, check_shipped(hbase, surveying(), SHOW, CLOSED_MS), is_open)
@@ -166,7 +165,7 @@ def test_a_repeat_after_the_closing_leaves_a_vote_valid(real_hbase, monkeypatch,
         assert in_hbase.read(hbase) == {}
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_released_table_is_compressed_under_traffic(real_hbase, hbase, tmp_path):
     def new_file_size(count):
         events = phone_events(count, "final")
@@ -211,7 +210,7 @@ def test_a_suggested_flush_reaches_each_region_although_the_client_closes(real_h
     assert wait_for(lambda: len(real_hbase.files("events")) == len(rows), 30)  # HBase's own comes after a minute
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_compaction_does_not_join_the_latest_events_with_the_whole_evening(real_hbase, hbase):
     admin.drop_table(*real_hbase.gateway, "events")
     admin.create_table(*real_hbase.gateway, "events", [])
@@ -224,7 +223,7 @@ def test_a_compaction_does_not_join_the_latest_events_with_the_whole_evening(rea
     assert files[0] in real_hbase.files("events")
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_the_unpacked_library_of_snappy_needs_no_temporary_folder(tmp_path):
     def can_compress():
         options = "-Dorg.xerial.snappy.tempdir=/dev/null", f"-Dorg.xerial.snappy.lib.path={jars}"

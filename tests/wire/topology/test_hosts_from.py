@@ -73,7 +73,7 @@ def apply(folder: Path, last_bytes: list[int]) -> None:
     subprocess.run(["tofu", "apply", "-auto-approve", f"-var=last_bytes={last_bytes}"], cwd=folder, check=True)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.usefixtures("tools")
 def test_servers_of_opentofu_keep_their_names_when_others_come_and_go(tmp_path: Path) -> None:
     source = {"tofu": ".", "output": "objects"}
@@ -98,7 +98,7 @@ def test_servers_of_opentofu_keep_their_names_when_others_come_and_go(tmp_path: 
     assert servers(tmp_path, source) == second
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.usefixtures("tools")
 def test_a_vault_is_opened_with_the_password_that_the_inventorys_configuration_names(tmp_path: Path) -> None:
     folder = tmp_path / "ansible"
@@ -116,7 +116,7 @@ def test_a_vault_is_opened_with_the_password_that_the_inventorys_configuration_n
         servers(tmp_path, {"ansible": "ansible/hosts.ini", "group": "store"})
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.usefixtures("tools")
 def test_an_ansible_group_has_its_ranges_and_children(tmp_path: Path) -> None:
     (tmp_path / "hosts.ini").write_text(INVENTORY)
@@ -130,7 +130,7 @@ def test_an_ansible_group_has_its_ranges_and_children(tmp_path: Path) -> None:
         servers(tmp_path, {"ansible": "hosts.ini", "group": "store"})
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.usefixtures("tools")
 def test_templates_of_an_ansible_inventory_are_resolved_or_named(tmp_path):
     hosts = {
@@ -242,7 +242,7 @@ def test_a_pyinfra_inventory_is_read_with_its_modules_and_group_data(tmp_path: P
     ]
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.parametrize(
     ("group", "more", "problem"),
     [
