@@ -8,7 +8,7 @@ import subprocess
 from primetime.core.paths import REPO
 from primetime.core.tool_environment import tool_environment
 
-VERSION = "0.12.0"
+VERSION = "0.13.0"
 UNKNOWN = "not known"
 
 
