@@ -22,7 +22,7 @@ from primetime.topology.secrets.value import Value
 
 # The operations that change only files → the argument with their path.
 _PATH_ARGUMENTS = dict.fromkeys(("put", "template", "sync", "secret_file", "own", "self_signed"), "dest")
-_PATH_ARGUMENTS |= dict.fromkeys(("file", "line", "replace", "block", "directory"), "path")
+_PATH_ARGUMENTS |= dict.fromkeys(("file", "line", "replace", "block", "directory", "link"), "path")
 
 
 @dataclass(frozen=True)
@@ -32,6 +32,7 @@ class Change:
     root: str
     is_folder: bool = False
     secret: Value | None = None
+    is_link: bool = False
 
     @classmethod
     def of(cls, data: StateOperationHostData, name: str) -> Change:
@@ -40,7 +41,7 @@ class Change:
         if not path.startswith("/"):
             return cls(f'"{name}"')
         secret = arguments.get("content") if function == "secret_file" else None
-        return cls(posixpath.normpath(path), function == "sync", secret)
+        return cls(posixpath.normpath(path), function == "sync", secret, function == "link")
 
     def paths_in(self, commands: Iterable[PyinfraCommand]) -> list[str]:
         """The paths in the folder that these commands name. Its other files may be the service's data."""

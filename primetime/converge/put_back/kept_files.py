@@ -20,7 +20,13 @@ from primetime.core import fsync
 FOLDER = "/var/lib/primetime-kept"
 
 
-class Entry(TypedDict):
+class _Name(TypedDict, total=False):
+    """With `link`, the name itself is kept, and not the file that it leads to. It is empty if that was no link."""
+
+    link: str
+
+
+class Entry(_Name):
     """`copy` is empty if there was no file. `risk` is a reason not to go back."""
 
     copy: str
@@ -40,19 +46,23 @@ class KeptFiles:
         self._index = self._folder / "index.json"
         self.entries: dict[str, Entry] = json.loads(self._index.read_text()) if self._index.exists() else {}
 
-    def save(self, risks: Mapping[str, str]) -> None:
+    def save(self, risks: Mapping[str, str], follows_links: bool = True) -> None:
         """Copy each of these files, unless an earlier version of it is kept."""
         Path(FOLDER).mkdir(mode=0o700, exist_ok=True)
         self._folder.mkdir(mode=0o700, exist_ok=True)
         for key, risk in risks.items():
             if key not in self.entries:
-                self.entries[key] = {"copy": self._copy(key), "saved": time.time(), "risk": ""}
+                self.entries[key] = self._new_entry(key, follows_links)
             self.entries[key]["risk"] = self.entries[key]["risk"] or risk
         self._write_index()
 
     def restore(self, keys: Iterable[str]) -> None:
         """Put files back with their owners, modes and times, and delete those that are new."""
-        for key in keys:
+        for key in reversed(list(keys)):  # a new folder may have taken the place of a link
+            if "link" in self.entries[key]:
+                _restore_name(Path(key), self.entries[key]["link"])
+            if self.entries[key].get("link"):
+                continue
             path = Path(key).resolve()
             if copy := self.entries[key]["copy"]:
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -81,12 +91,21 @@ class KeptFiles:
 
     def is_untouched(self, key: str) -> bool:
         """Whether a file is still as it was kept, as after a write that has failed."""
+        link = self.entries[key].get("link")
+        if link is not None and (link or link_target(key)):
+            return link == link_target(key)
         copy = self.entries[key]["copy"]
         return key.startswith("/") and fingerprint(key) == (fingerprint(str(self._folder / copy)) if copy else "")
 
     def changed_at(self, key: str) -> float:
         changed = Path(key).stat().st_ctime if _is_file(key) else 0
         return max(changed, self.entries[key]["saved"])
+
+    def _new_entry(self, key: str, follows_links: bool) -> Entry:
+        if follows_links:
+            return {"copy": self._copy(key), "saved": time.time(), "risk": ""}
+        link = link_target(key)
+        return {"copy": "" if link else self._copy(key), "saved": time.time(), "risk": "", "link": link}
 
     def _copy(self, key: str) -> str:
         if not _is_file(key):
@@ -129,6 +148,29 @@ def fingerprint(path: str) -> str:
             digest.update(block)
     attributes = Path(path).stat()
     return f"{digest.hexdigest()} {attributes.st_uid}:{attributes.st_gid} {attributes.st_mode:o}"
+
+
+def link_target(path: str) -> str:
+    """The target of a symbolic link, or an empty string for anything else."""
+    return os.readlink(path) if Path(path).is_symlink() else ""  # noqa: PTH115 (pathlib would drop a last slash)
+
+
+def remove_empty_folders(top: Path) -> None:
+    """Delete a folder, and those in it, as far as they have no files."""
+    if not top.is_symlink():
+        for folder, _, _ in os.walk(top, topdown=False):
+            with suppress(OSError):
+                Path(folder).rmdir()
+
+
+def _restore_name(path: Path, link: str) -> None:
+    """Make the name a link again, or free it for a file."""
+    remove_empty_folders(path)
+    if path.is_symlink() or (link and path.is_file()):
+        path.unlink()
+    if link and not path.exists():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.symlink_to(link)
 
 
 def _is_file(key: str) -> bool:

@@ -43,6 +43,13 @@ def save(service: str, keys: Sequence[str], risk: str, secrets: Mapping[str, str
             kept.save(risks)
 
 
+def save_names(service: str, keys: Sequence[str], risk: str) -> None:
+    """As `save`, for names that are about to be deleted or to become links. A link is kept as a link."""
+    with _kept(service) as kept:
+        if kept.entries or _is_up(service):
+            kept.save(dict.fromkeys(keys, risk), follows_links=False)
+
+
 def unfinished(service: str) -> list[str]:
     """The changes that the service has not accepted yet. The login of this converge confirms them too."""
     Path(AWAITS_LOGIN).unlink(missing_ok=True)
@@ -165,6 +172,8 @@ def _find_risk(service: str, kept: kept_files.KeptFiles, keys: list[str], versio
     for key in keys:
         if risk := kept.entries[key]["risk"]:
             return risk
+        if kept.entries[key].get("link") is not None and Path(key).is_symlink() and os.access(key, os.X_OK):
+            return f"{key} may lead to a new version of the program, which may have changed its data"
         if can_store and _is_program(key, state["ExecStart"]):
             return f"{key} is a new version of the program, which may have changed its data"
         earlier = kept.earlier_content(key)

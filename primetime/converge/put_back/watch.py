@@ -60,6 +60,11 @@ def is_watched(of: Host, service: str) -> bool:
     return service.removesuffix(".service") in _watches.get(of, {})
 
 
+def list_watches(of: Host) -> dict[str, Watch]:
+    """The watched services of a host, by name."""
+    return _watches.get(of, {})
+
+
 def list_undone(of: Host) -> set[str]:
     """The hashes of the operations whose files a host has got back."""
     return set[str]().union(*(each.undone for each in _watches.get(of, {}).values()))
@@ -115,6 +120,7 @@ class Watch:
     needs_login: bool = False  # whether a new login must confirm each restart, since the service could prevent it
     trials: set[str] = field(default_factory=set)  # the hashes of the operations that start or reload it
     applied_by: set[tuple[str, str]] = field(default_factory=set)  # (root of a change, `restart` or `reload`)
+    deleted: list[str] = field(default_factory=list)  # files that are no longer declared, which a reload tries too
     _saved: dict[str, str] = field(default_factory=dict)  # the hash of each operation that has saved files → its root
     _is_withdrawn: bool = False  # it has its files back, because another host has failed
     _failure: Result | None = None
@@ -166,7 +172,10 @@ class Watch:
             keys = change.paths_in(first) if change.is_folder else [change.root]
             risk = "" if self.needs_login else change.find_risk()  # a host that admits no login is worse
             arguments = {"keys": keys, "risk": risk, "secrets": change.find_shared_secrets()}
-            yield host_programs.silent_call(on_host, "save", service=self.service, **arguments)
+            if change.is_link:
+                yield host_programs.silent_call(on_host, "save_names", service=self.service, keys=keys, risk=risk)
+            else:
+                yield host_programs.silent_call(on_host, "save", service=self.service, **arguments)
         yield from chain(first, commands)
 
     def _exchange(self, operation: OperationMeta, trial: _Trial) -> None:
@@ -211,6 +220,8 @@ class Watch:
 
     def _run_trial(self, command: StringCommand, trial: _Trial, this: Host, given: Any) -> Result:
         arguments = {"command": command.get_raw_value(), "versions": list_versions(this), **trial.arguments}
+        if "roots" in arguments:
+            arguments["roots"] = [*arguments["roots"], *self.deleted]
         logins = []
         if self.needs_login:
             arguments["login_within_s"] = LOGIN_WITHIN_S

@@ -127,3 +127,30 @@ def test_a_change_dates_from_the_later_of_its_copy_and_its_write(conf):
         for entry in kept.entries.values():
             entry["saved"] = saved
         assert [kept.changed_at(str(path)) for path in (conf, new)] == expected
+
+
+@pytest.mark.parametrize("now", ["nothing", "link", "file", "folder"])
+@pytest.mark.parametrize("before", ["nothing", "link", "file"])
+def test_a_name_comes_back_as_it_was_and_the_target_of_a_link_is_left_alone(conf, before, now):
+    name = conf.with_name("enabled")
+    if before == "link":
+        name.symlink_to("conf")
+    elif before == "file":
+        name.write_text("own")
+    KeptFiles("shop").save({str(name): ""}, follows_links=False)
+    assert KeptFiles("shop").is_untouched(str(name))
+    name.unlink(missing_ok=True)
+    if now == "link":
+        name.symlink_to(conf)
+    elif now == "file":
+        name.write_text("new")
+    elif now == "folder":
+        keep(name / "part")
+        name.mkdir()
+        (name / "part").write_text("new")
+    kept = KeptFiles("shop")
+    assert kept.is_untouched(str(name)) is (before == now == "nothing")
+    kept.restore(kept.entries)
+    assert kept_files.link_target(str(name)) == ("conf" if before == "link" else "")
+    assert kept_files.content(str(name)) == {"nothing": b"", "link": b"good", "file": b"own"}[before]
+    assert os.path.lexists(name) is (before != "nothing") and conf.read_text() == "good"
