@@ -6,6 +6,7 @@ from typing import Any
 
 from primetime.cli import add_topology, markdown, next_steps
 from primetime.cli.host_options import (
+    add_accept,
     add_allow_behind,
     add_during_show,
     add_selection,
@@ -30,13 +31,16 @@ def add(parser: argparse.ArgumentParser) -> None:
     markdown.add(parser)
     parser.add_argument("--dry-run", "--dry", dest="dry", action="store_true", help="only show what would change")
     parser.add_argument("--diff", "-D", action="store_true", help=argparse.SUPPRESS)  # Ansible's --check --diff
-    parser.add_argument("--yes", action="store_true", help="answer each question with yes")
+    parser.add_argument(
+        "--yes", action="store_true", help="ask nothing; a question that loses something needs --accept"
+    )
     parser.add_argument("--save", metavar="FILE", help="with --dry-run: save the plan for `converge --plan FILE`")
     parser.add_argument("--plan", metavar="FILE", help="apply a saved plan, or fail if it is out of date")
     add_selection(parser)
     parser.add_argument("--purge", action="store_true", help="also delete the data that removed roles have left")
     parser.add_argument("--no-cache", action="store_true", help="read every fact from the hosts each time (slower)")
     add_during_show(parser)
+    add_accept(parser)
     add_allow_behind(parser, hotfix=True)
 
 

@@ -8,7 +8,7 @@ import time
 from typing import TYPE_CHECKING
 
 from primetime.cli import add_provider, add_take_over, add_topology
-from primetime.cli.host_options import add_allow_behind, add_dry_run, add_during_show, overrides_of
+from primetime.cli.host_options import add_accept, add_allow_behind, add_dry_run, add_during_show, overrides_of
 from primetime.cli.parser import reading
 from primetime.cli.reports import print_changes, print_checks, print_endpoints, print_expiry
 from primetime.core import launcher, program
@@ -65,6 +65,7 @@ def _add_options(parser: argparse.ArgumentParser, of_action: bool = False) -> No
     add_provider(parser, "; or ec2, for the whole demo on one instance")
     add_take_over(parser)
     add_during_show(parser)
+    add_accept(parser)
     add_allow_behind(parser)
     parser.add_argument(
         "--yes", action="store_true", help="do not ask before a reset or an expiry of a cluster that up created"

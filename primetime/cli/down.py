@@ -4,7 +4,7 @@ import argparse
 import sys
 
 from primetime.cli import add_take_over, add_topology
-from primetime.cli.host_options import add_dry_run, add_during_show, overrides_of
+from primetime.cli.host_options import add_accept, add_dry_run, add_during_show, overrides_of
 from primetime.cli.reports import print_expiry, print_result
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -36,6 +36,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_take_over(parser)
     parser.add_argument("--leave-spools", action="store_true", help="go ahead even if spools still hold events (EC2)")
     add_during_show(parser)
+    add_accept(parser)
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:

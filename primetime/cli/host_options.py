@@ -4,6 +4,7 @@ import argparse
 import re
 
 from primetime.core import notices
+from primetime.core.confirmation import ACCEPT, Answer
 from primetime.inventory.selection import Selection
 from primetime.workflows.policy import Overrides
 
@@ -36,6 +37,18 @@ def add_during_show(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--during-show", action="store_true", help="allow it during a show or a freeze")
 
 
+def add_accept(parser: argparse.ArgumentParser) -> None:
+    """The option of actions with a question that loses something."""
+    parser.add_argument(
+        ACCEPT,
+        action="append",
+        default=[],
+        choices=list(map(str, Answer)),
+        metavar="ANSWER",
+        help="answer one question without a terminal; the refusal names the answer, such as lower-limit",
+    )
+
+
 def add_dry_run(parser: argparse.ArgumentParser, shows: str = "what would be deleted") -> None:
     """The option of actions that destroy."""
     parser.add_argument("--dry-run", dest="dry", action="store_true", help=f"only show {shows}")
@@ -43,7 +56,7 @@ def add_dry_run(parser: argparse.ArgumentParser, shows: str = "what would be del
 
 def overrides_of(arguments: argparse.Namespace) -> Overrides:
     """The guards that a command line sets aside."""
-    return Overrides(*(getattr(arguments, name, False) for name in Overrides._fields))
+    return Overrides(**{name: value for name, value in vars(arguments).items() if name in Overrides._fields})
 
 
 def selection_of(arguments: argparse.Namespace, *, empty_is_all: bool = False) -> Selection:

@@ -4,7 +4,7 @@ import argparse
 from dataclasses import asdict
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_selection, overrides_of, selection_of
+from primetime.cli.host_options import add_accept, add_selection, overrides_of, selection_of
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
@@ -22,6 +22,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--dry-run", "--dry", dest="dry", action="store_true", help="only list the updates")
     parser.add_argument("--yes", action="store_true", help="confirm; nothing is changed without it")
+    add_accept(parser)
     parser.add_argument("--during-show", action="store_true", help="allow it while a show is near or on air")
 
 

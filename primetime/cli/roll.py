@@ -3,7 +3,7 @@
 import argparse
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_allow_behind, add_dry_run, add_during_show, overrides_of
+from primetime.cli.host_options import add_accept, add_allow_behind, add_dry_run, add_during_show, overrides_of
 from primetime.cli.reports import print_changes
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
@@ -24,6 +24,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--purge", action="store_true", help="also replace members that cannot send their log lines")
     add_during_show(parser)
+    add_accept(parser)
     add_allow_behind(parser, hotfix=True)
 
 

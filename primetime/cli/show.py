@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_dry_run, add_during_show, add_hotfix
+from primetime.cli.host_options import add_accept, add_dry_run, add_during_show, add_hotfix
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
 from primetime.core.quantities import count, seconds
@@ -133,6 +133,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     add_dry_run(sub)
     add_during_show(sub)
+    add_accept(sub)
     add_hotfix(sub)
 
     sub = actions.add_parser(

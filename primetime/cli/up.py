@@ -3,7 +3,7 @@
 import argparse
 
 from primetime.cli import add_provider, add_take_over, add_topology, next_steps
-from primetime.cli.host_options import add_allow_behind, add_during_show, overrides_of
+from primetime.cli.host_options import add_accept, add_allow_behind, add_during_show, overrides_of
 from primetime.cli.reports import print_plan, print_result
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
@@ -47,6 +47,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--scratch", action="store_true", help=argparse.SUPPRESS)  # of validate and restore --drill
     add_during_show(parser)
+    add_accept(parser)
     parser.add_argument(
         "--newest-image", action="store_true", help="with a release as `image`: use Debian's newest image (EC2)"
     )

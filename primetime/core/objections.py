@@ -28,10 +28,35 @@ def refusals(objections: Sequence[Objection]) -> list[PrimetimeError]:
     return [objection.error for objection in objections if objection.level is Level.REFUSE]
 
 
-def enforce(objections: Sequence[Objection]) -> None:
-    """Raise the first refusal. Without one, put the questions and print the warnings."""
+def require_no_refusal(objections: Sequence[Objection]) -> None:
+    """Raise the first refusal, with all other obstacles below it, so that one attempt shows the whole way."""
     if refused := refusals(objections):
-        raise refused[0]
+        raise _with_others(refused[0], [*refused[1:], *_list_unanswered(objections)])
+
+
+def _list_unanswered(objections: Sequence[Objection]) -> list[PrimetimeError]:
+    """The errors with which the questions would end a script."""
+    questions = (each for each in objections if each.level is Level.ASK)
+    errors = (confirmation.find_unanswered(error.message, error.hint, option) for _, error, option in questions)
+    return [error for error in errors if error]
+
+
+def _with_others(first: PrimetimeError, others: Sequence[PrimetimeError]) -> PrimetimeError:
+    """An error of the first one's kind, so that it decides the exit code and `error.code`."""
+    if not others:
+        return first
+    lines = "".join(f"\nalso: {other}" for other in others)
+    if first.hint:
+        return type(first)(first.message, first.hint + lines)
+    return type(first)(first.message + lines)
+
+
+def enforce(objections: Sequence[Objection]) -> None:
+    """Raise the refusals. Without any, put the questions and print the warnings."""
+    require_no_refusal(objections)
+    unanswered = _list_unanswered(objections)
+    if unanswered[1:]:
+        raise _with_others(unanswered[0], unanswered[1:])
     for level, error, option in objections:
         if level is Level.ASK:
             confirmation.confirm(error.message, error.hint, option=option)

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from primetime.core import notices
+from primetime.core.confirmation import Answer
 from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.parallel import in_parallel
 from primetime.inventory import protection
@@ -86,7 +87,7 @@ def confirm(topology: Topology, names: Collection[str] = (), *, dry: bool = Fals
             if dry:
                 notices.send(f"warning: {problem}")
             else:
-                protection.confirm(topology, problem.message, problem.hint, yes=yes)
+                protection.confirm(topology, problem.message, problem.hint, yes=yes, option=Answer.LOWER_LIMIT.option)
 
 
 def has_any(inventory: Inventory, node: NodeSpec, read_file: Callable[[str], str]) -> bool:

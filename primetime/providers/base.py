@@ -277,10 +277,6 @@ class Provider(ABC):
         """Hosts that still exist although the topology lacks them, and that a converge must consider."""
         return []
 
-    def describe_override(self, action: str) -> str:
-        """The end of the hint for an action that a show or a freeze forbids."""
-        return "or add --during-show"
-
     def advice_to_stop(self) -> str:
         """The way to stop a cluster and keep its data, if the hosts are not on this machine."""
         return "shut the servers down yourself: their services start again when they boot"

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import cached_property
 
-from primetime.core import first_change, objections
+from primetime.core import objections
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import DRILL_SHOW
-from primetime.core.interruptions import Interruption
+from primetime.core.interruptions import PARKING, Interruption, Listener
 from primetime.core.objections import Objection
 from primetime.core.progress import SILENT, Progress
 from primetime.core.refusals import is_empty_variable
@@ -60,6 +60,7 @@ class Change:
         self.renewal: Callable[[], None] | None = None  # of a lock that expires
         self.exit_code = 0  # for the history; a block that fails without an error sets it
         self.seen = Situation(action=action, policy=self.policy, wish=self.topology, overrides=overrides)
+        self.listener = Listener(self.check_interruptions)
         self._terms = terms
         self._act = objections.preview if dry else objections.enforce
         self._dry = dry
@@ -159,6 +160,8 @@ class Change:
     def _with_air(self, planned: Sequence[Interruption]) -> Situation:
         """The situation for these steps. Hosts are asked only while their answer can change the verdict."""
         seen = self.seen
+        if PARKING in planned:
+            seen = replace(seen, parking=air.read_calendar(self.provider, seen.strictest))
         needed = air.find_needed(planned)
         if not needed or seen.overrides.during_show or seen.is_exempt:
             return seen
@@ -174,13 +177,25 @@ class Change:
             return "since no option allows that"
         if self.action in OTHER_POLICIES:
             return f"or use {self.topology.command('down', '--keep-data', '--during-show')}"
-        return self.provider.describe_override(self.action)
+        return "or add --during-show"
 
     def check_interruptions(self, planned: Sequence[Interruption]) -> None:
         """Judge planned steps by the present time. Raises ShowOnAir or Frozen."""
         if not (self.record or self.seen.read_error):
             self.read_record()
-        self._act(list(rules.on_air(self._with_air(planned))))
+        seen = self._with_air(planned)
+        self._act([*rules.parking(seen), *rules.on_air(seen)])
+
+    def check_deletion(self, received_show: str | None) -> None:
+        """Judge the deletion of a show that the applied topology still expects, or with None that of old shows."""
+        self.read_record()
+        seen = replace(
+            self.seen,
+            applying_command=self.provider.applying_command(),
+            received_show=received_show,
+            deletes_old_shows=received_show is None,
+        )
+        self._act([*rules.unknown_record(seen), *rules.kept_shows(seen)])
 
     def recheck(self) -> None:
         """The same before each host that an action takes out of service, since a show or a freeze may have begun."""
@@ -229,6 +244,7 @@ class Change:
             self._state,
             self.record,
             self.review,
+            self.listener,
             may_loosen=seen.may_undo and (is_own_file or not self.review.dropped),
             only_keys=only_keys,
             has_saved_plan=has_saved_plan,
@@ -237,7 +253,7 @@ class Change:
 
     def record_commit(self) -> None:
         """Note that the checked commit was applied, wholly or in part."""
-        is_untouched = self.exit_code == 1 and self.topology.name in first_change.listeners
+        is_untouched = self.exit_code == 1 and self.listener.before_first_change is not None
         if self.seen.checks_checkout and not (self._dry or self._is_recorded or is_untouched):
             self._is_recorded = True
             origin_recording.record_checkout(self.review)

@@ -58,13 +58,15 @@ def changing(
     with pinned(topology), ExitStack() as after_lock, ExitStack() as stack:
         if overrides.yes:
             stack.enter_context(confirmation.answering(True))
+        if overrides.accept:
+            stack.enter_context(confirmation.accepting(overrides.accept))
         if not dry:
             stack.enter_context(_locking(change, terms))
         change.check()
         if terms.confirm:
             terms.confirm(change)
         if change.policy.applies_checkout:
-            stack.enter_context(interruptions.listening(topology.name, change.check_interruptions))
+            stack.enter_context(interruptions.listening(topology.name, change.listener))
         if not dry:
             after_lock.enter_context(_writing_history(change, terms))
             stack.enter_context(announcing_failure(topology, change.policy.announced_as))
@@ -142,8 +144,7 @@ def require_allowed(cluster: Topology | Provider, action: str, overrides: Overri
     """Raise a refusal early, for work that must precede the lock. Owner and checkout are left to `changing`."""
     terms = Terms(checks_commit=False, take_over=True)
     found = Change(_provider_of(cluster), action, overrides, terms).find_objections()
-    if refused := objections.refusals(found):
-        raise refused[0]
+    objections.require_no_refusal(found)
 
 
 def require_off_air(topology: Topology, action: str, overrides: Overrides = NO_OVERRIDES) -> None:

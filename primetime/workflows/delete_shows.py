@@ -11,12 +11,12 @@ from functools import partial
 from pathlib import Path
 
 from primetime.core import notices
+from primetime.core.confirmation import Answer
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SHOW
 from primetime.core.job_calls import on_controller
 from primetime.core.paths import home
 from primetime.core.progress import SILENT, Progress, Reporter
-from primetime.core.refusals import CheckoutBehind
 from primetime.core.subprocesses import dies_with_parent
 from primetime.core.verdict import Verdict
 from primetime.inventory import protection
@@ -75,12 +75,8 @@ def delete_shows(
         with reporter.stage("look"):
             applied = guard_record.as_applied(topology)
             if show is not None and retention.may_receive(applied, show, datetime.now(UTC)):
-                problem = f"{show} is declared in the last applied topology, so phones may still send its events"
-                hint = f"if {topology.given} is current, run {_apply_command(topology)} first"
-                if not (dry or overrides.hotfix or protection.is_exempt(topology)):
-                    raise CheckoutBehind(problem, hint)
-                notices.send(f"warning: {problem}: {hint}")
-            old = _expired_shows(stores.hbase, topology, applied) if show is None else []
+                change.check_deletion(show)
+            old = _expired_shows(stores.hbase, change, applied) if show is None else []
             shows = [survey(past.show) for past in old] if show is None else [survey(show)]
         announce(old, shows)
         if dry or not shows:  # a show without data goes on: backups may have some, or an earlier run was interrupted
@@ -145,8 +141,9 @@ def _apply_command(topology: Topology) -> str:
     return provider_for(topology).applying_command()
 
 
-def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[retention.Past]:
+def _expired_shows(hbase: Hbase, change: Change, applied: Topology) -> list[retention.Past]:
     """The shows that are old by the file, and by the cluster's record."""
+    declared = change.topology
     now = datetime.now(UTC)
     hint = f"if {declared.given} is current, apply it with {_apply_command(declared)}"
     old = retention.old(hbase, declared, now)
@@ -154,8 +151,7 @@ def _expired_shows(hbase: Hbase, declared: Topology, applied: Topology) -> list[
         _warn_of_kept_shows(hbase, declared, {past.show for past in old}, now)
     if not old or applied == declared:
         return old
-    if not (applied.keep_shows or applied.keep_days or protection.is_exempt(declared)):
-        raise CheckoutBehind("the last applied topology has no keep_shows or keep_days, so no show is old", hint)
+    change.check_deletion(None)
     allowed = {past.show for past in retention.old(hbase, applied, now)}
     kept = [past.show for past in old if past.show not in allowed]
     if kept:
@@ -184,7 +180,8 @@ def _confirm_if_accepted(inventory: Inventory, applied: Topology, shows: list[st
         is_always_accepted = series.broadcast_named(applied, show) or show == series.rehearsal_show(applied)
         if not is_always_accepted and show_names.is_accepted(inventory, show):
             hint = f"{_apply_command(applied)} makes it refuse them"
-            protection.confirm(inventory.topology, f"a collector still accepts events of {show}", hint)
+            problem = f"a collector still accepts events of {show}"
+            protection.confirm(inventory.topology, problem, hint, option=Answer.LATER_EVENTS.option)
 
 
 def _deletion_verdict(remaining: ShowData) -> Verdict:

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import msgspec
 
-from primetime.core import first_change, notices
+from primetime.core import interruptions, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
@@ -38,7 +38,7 @@ def updating(topology: Topology, is_due: bool, progress: Progress) -> Iterator[C
 
     def attempt() -> None:
         nonlocal is_due
-        if is_due and topology.name not in first_change.listeners:  # otherwise `up` has refused
+        if is_due and not interruptions.is_untouched(topology.name):  # otherwise `up` has refused
             problems[:] = _update(topology, progress)
             is_due = bool(problems)
 

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 from contextlib import ExitStack, suppress
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 
-from primetime.core import first_change, interruptions, notices, objections
+from primetime.core import interruptions, notices, objections
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
 from primetime.core.progress import Reporter
-from primetime.core.refusals import Frozen, ShowOnAir
 from primetime.core.waiting import pause, scale_by_load, wait_while
 from primetime.drivers.aws.tags import SHIPPED
 from primetime.inventory import backup_places, only_copies
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory, NoHostUp
-from primetime.inventory.records import guard_record, maintenance
+from primetime.inventory.records import maintenance
 from primetime.machines.maintenance import drain, health, shutdown, silences
 from primetime.providers.base import Created, UpOptions
 from primetime.providers.ec2 import lock, parking, parking_record
@@ -32,7 +31,6 @@ from primetime.providers.ec2.scaling import emptying, member_logs, orphaned_spoo
 from primetime.topology import NodeSpec, cloud_of
 from primetime.workflows import backup, certificate, ledger
 from primetime.workflows.change import Change
-from primetime.workflows.guards.air import shows_within
 
 LATE_S = 30.0  # under traffic, some younger event always waits in a spool
 OPEN_REQUESTS_S = 3.0  # longer than the collector's own deadline
@@ -40,7 +38,6 @@ STORED_S = 120.0
 BOOT_S = 300.0
 SILENCE_S = 3600.0  # if the command is killed, alerts reach people again after this time
 RETRY_S = 5.0
-MARGIN = timedelta(hours=1)  # before a show's lead: too little to park and wake again
 
 
 def park_or_wake(options: UpOptions, change: Change, reporter: Reporter) -> Created:
@@ -71,7 +68,7 @@ class Parking:
         for refusal in parking.refusals(topology, planned.found):
             raise refusal
         if planned.plan.steps:
-            interruptions.announce(topology.name, [parking.INTERRUPTION])
+            interruptions.announce(topology.name, parking.list_interruptions(services, topology))
         for text in parking.missed_shows(topology):
             notices.send(f"warning: {text}")
         if planned.plan.steps and self._may_hold_events():
@@ -134,7 +131,7 @@ class Parking:
 
     def _record(self, phase: Phase) -> None:
         if phase is not self._phase:
-            first_change.announce(self._topology.name)
+            interruptions.announce_first_change(self._topology.name)
             parking_record.write(self._services, self._topology, phase)
             self._phase = phase
 
@@ -180,33 +177,12 @@ class Parking:
 
     def _require_idle(self) -> None:
         topology = self._topology
-        self._require_off_air()
-        strictest = guard_record.strictest(topology)
-        for show in shows_within(strictest, MARGIN) if strictest.protect_shows else ():
-            problem = f"{show.name} is on air from {show.since:%H:%M} UTC, so parking is refused"
-            raise ShowOnAir(problem, "park after the show; if it is cancelled, first apply only that change")
-        is_meant = self._change.seen.overrides.during_show or not strictest.protect_shows
-        for show in () if is_meant else shows_within(strictest, parking.WAKE_BEFORE):
-            problem = (
-                f"{show.name} needs its machines from {show.since:%a %H:%M} UTC, and nothing wakes a parked cluster"
-            )
-            raise ShowOnAir(problem, "park after the show, or add --during-show and wake the cluster yourself")
         lock.require_free(self._services.ec2, topology.name, "up", lock.REHEARSAL)
         for name, window in maintenance.windows(topology).items():
             raise PrimetimeError(f"{name} {window}", f"end that with {topology.command('maintain', name, '--end')}")
         if not ec2_live.machines(self._services, topology):
             hint = f"first {parking_record.waking_advice(topology)}"
             raise NotAsDeclared(f"no host of {topology.name} runs, so its events cannot be checked", hint)
-
-    def _require_off_air(self) -> None:
-        """Even with --during-show."""
-        topology = self._topology
-        for show in shows_within(guard_record.strictest(topology), timedelta()):
-            hint = "wait; if the show is cancelled, first apply only that change, with --during-show"
-            raise ShowOnAir(f"{show.name} is on air until {show.until:%H:%M} UTC, so parking is refused", hint)
-        if self._provider.frozen_groups():
-            hint = f"end the freeze with {topology.command('show', 'freeze', '--end')}"
-            raise Frozen(f"{topology.name} is frozen, so parking is refused", hint)
 
     def _drain_and_back_up(self) -> None:
         """After a failure or Ctrl-C, the collectors serve again."""
@@ -221,7 +197,7 @@ class Parking:
             for address, region in backup_places.scheduled_place(self._topology).items():
                 backup.back_up(self._topology, address, region, reporter=self._reporter)
                 self._reporter.print(f"took a backup to {address}")
-            self._require_off_air()
+            self._change.check_interruptions([interruptions.PARKING])  # a show or a freeze may have begun
         except BaseException:
             with suppress(PrimetimeError):  # then the record stays, and `status` reports it
                 self._resume_collectors()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
@@ -47,12 +47,13 @@ class Policy(NamedTuple):
 
 
 class Overrides(NamedTuple):
-    """The guards that the operator sets aside: `--during-show`, `--allow-behind`, `--hotfix` and `--yes`."""
+    """The guards that the operator sets aside: `--during-show`, `--allow-behind`, `--hotfix`, `--yes`, `--accept`."""
 
     during_show: bool = False
     allow_behind: bool = False
     hotfix: bool = False
     yes: bool = False
+    accept: Collection[str] = ()  # names of answers, such as "lower-limit"
 
 
 NO_OVERRIDES = Overrides()

@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 
-from primetime.core import error_text, first_change, notices
+from primetime.core import error_text, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.interruptions import Listener
 from primetime.inventory.records import guard_record
 from primetime.inventory.records.cluster_state import ClusterState
 from primetime.inventory.records.guard_record import GuardRecord
@@ -21,6 +22,7 @@ def updating(
     state: ClusterState,
     stored: GuardRecord | None,
     review: Review,
+    listener: Listener,
     *,
     may_loosen: bool,
     only_keys: bool,
@@ -55,14 +57,17 @@ def updating(
 
     if stored and stored.protect_data and not protect_data:
         try_to_store(with_origins(review, replace(review.stored or stored, protect_data=False), False))
-    first_change.listeners[state.topology.name] = lambda: try_to_store(during)
+    listener.before_first_change = lambda: try_to_store(during)
     try:
         yield
     except BaseException:
-        if not first_change.listeners.pop(state.topology.name, None):
+        if not listener.before_first_change:
             try_to_store(during)  # a new cluster may not have existed at the beginning
         raise
-    if first_change.listeners.pop(state.topology.name, None) and has_failed():
+    finally:
+        is_untouched = listener.before_first_change is not None
+        listener.before_first_change = None
+    if is_untouched and has_failed():
         return
     if has_failed():  # a converge returns its failed operations
         wanted = during

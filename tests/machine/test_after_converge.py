@@ -76,12 +76,12 @@ def test_a_dry_run_names_each_limit_that_falls_below_its_use(cluster):
     assert [key for key in limits if key not in str(warnings)] == []
 
 
-def test_a_script_lowers_the_limit_of_redis_only_with_yes_and_verify_then_fails(cluster):
+def test_a_script_lowers_the_limit_of_redis_only_with_its_answer_and_verify_then_fails(cluster):
     with client_of(live(load(str(cluster.topology)))) as client:
         client.set("large", "x" * (4 << 20))
     with declaring(cluster, {"redis_maxmemory_mb": 2, "redis_extra_lines": ["timeout 300"]}):
-        assert cluster.run("converge", check=False).returncode == 2
-        warnings = cluster.run("converge", "--yes").stderr
+        assert cluster.run("converge", "--yes", check=False).returncode == 2
+        warnings = cluster.run("converge", "--accept", "lower-limit").stderr
         assert "live counts would stop" in warnings and "not ready" in warnings
         failed = cluster.json("verify", "--role", "redis", check=False)["failed"]
     assert [finding["promise"] for finding in failed] == ["accepts writes"]

@@ -66,7 +66,7 @@ def test_the_server_has_the_other_programs(server):
 
 def test_it_is_claimed_with_a_warning_and_converges_once(cli):
     assert "Ubuntu 26.04 is untested" in cli.run("doctor", check=False).stdout
-    cli.run("up", "--yes")
+    cli.run("up", "--accept", "disturbed-services")
     cli.run("converge")
     assert cli.json("converge")["changes"] == []
     cli.require_checks()

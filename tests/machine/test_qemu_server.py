@@ -105,7 +105,7 @@ def losing_nothing(cli: Edited) -> Iterator[None]:
 
 def test_the_servers_are_converged_and_verified_and_a_second_converge_changes_nothing(racks: Racks) -> None:
     assert racks.company.console(GUEST, OVERCOMMIT) == "0"
-    racks.cli.run("up", "--yes")
+    racks.cli.run("up", "--accept", "disturbed-services")
     assert racks.cli.json("converge")["changed"] > 0
     assert racks.cli.json("converge")["changes"] == []
     assert racks.cli.json("converge", "--dry-run")["changes"] == []

@@ -130,7 +130,7 @@ class TestFromClaimToPurge:
         assert (verdicts[f"{NODE} forwarding"], verdicts[f"{NODE} mirror"]) == ("broken", "warning")
 
     def test_they_pass_after_the_converge(self, site):
-        site.cli.run("up", "--yes")
+        site.cli.run("up", "--accept", "disturbed-services")
         if "jenkins_war" in site.cli.document["settings"]:
             site.past.company.console(FIRST, hudson.home_script(site.cli))
         site.cli.run("converge")

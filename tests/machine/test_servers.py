@@ -155,7 +155,7 @@ def test_unclaimed_servers_are_not_converged(operator: Operator) -> None:
 def test_a_wrong_controllers_locks_nobody_out_of_a_new_server(operator: Operator) -> None:
     refused = operator.declare().run("up", check=False)
     assert refused.returncode == 2 and "on cache-1, converge stops redis-server" in refused.stderr
-    operator.declare().run("up", "--yes")
+    operator.declare().run("up", "--accept", "disturbed-services")
     output = operator.refusal("converge", "--node", "edge-1", code=1, controllers=["10.9.9.0/24"])
     assert "so they are undone" in output and f"ssh comes from {PREFIX}.10 to port 2222" in output
     wait_for(lambda: not operator.company.console(FIRST, "nft list tables"), "the rules are gone", CLUSTER_S)

@@ -38,7 +38,7 @@ def cluster(servers: Company) -> Iterator[Edited]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PRIMETIME_HOME", str(servers.folder / "home"))
         made = Edited.of(servers.folder, topology)
-        for words in (["up", "--yes"], ["converge"], ["app", "deploy"]):
+        for words in (["up", "--accept", "disturbed-services"], ["converge"], ["app", "deploy"]):
             made.run(*words)
         yield made
 
@@ -56,7 +56,7 @@ def test_a_reinstalled_server_gets_its_own_build_and_stays_paused(servers: Compa
 
     cluster.run("maintain", "web-2", "--for", "1h")
     servers.reinstall(SECOND, "trixie")
-    cluster.run("up", "--yes")
+    cluster.run("up", "--accept", "disturbed-services")
     cluster.run("converge", "--node", "web-2")
     assert "active" not in servers.console(SECOND, PAUSED).split()
     cluster.run("maintain", "web-2", "--end")

@@ -217,7 +217,8 @@ def test_a_key_that_the_company_has_also_authorized_is_reported(team: Team) -> N
     assert "would admit the revoked key of first" in team.first.run("converge", code=3)
     team.declare_both(team.second)
     commit(team.second.project)
-    assert "the revoked key of first is admitted" in team.second.run("converge", "--node", "cache-1")
+    readmitting = ("--node", "cache-1", "--accept", "readmitted-key")
+    assert "the revoked key of first is admitted" in team.second.run("converge", *readmitting)
     git(team.first.project, "pull", "--ff-only", str(team.second.project))
 
 

@@ -3,6 +3,7 @@
 import yaml
 
 from primetime.core import notices
+from primetime.core.confirmation import Answer
 from primetime.core.git_checkout import contains, head
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records import guard_record
@@ -34,9 +35,9 @@ class Clone:
         return guard_record.read(self.topology)
 
     def apply(self, action="converge", **overrides):
-        """Returns the warnings. Unless a test says otherwise, it is a script with --yes."""
+        """Returns the warnings. Unless a test says otherwise, it is a script that answers each question."""
         notices.listen((warnings := []).append)
-        given = Overrides(**{"yes": True, **overrides})
+        given = Overrides(**{"yes": True, "accept": list(Answer) * overrides.get("yes", True), **overrides})
         guard = changing(to_apply(self.topology, given), action, given)
         with guard as change, change.applying():
             if action != "up":

@@ -273,7 +273,8 @@ class GitTeam:
 
     def converge(self, clone, has_terminal=True, **options):
         """Whether the guard has admitted it."""
-        undone, questions, overrides = self.undone_by(clone), [], Overrides(yes=True, **options)
+        answers = [] if has_terminal else list(confirmation.Answer)
+        undone, questions, overrides = self.undone_by(clone), [], Overrides(accept=answers, **options)
         notices.listen((warnings := []).append)
         confirmation.ask_with((lambda question: questions.append(question) or "yes") if has_terminal else None)
         topology = load(str(clone.folder / "cluster.yml"))

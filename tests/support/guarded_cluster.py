@@ -19,6 +19,7 @@ import yaml
 
 from primetime import cli, workflows
 from primetime.core import file_lock, git_checkout
+from primetime.core.confirmation import Answer
 from primetime.core.refusals import CheckoutBehind
 from primetime.core.terminal.console import Console
 from primetime.inventory.availability import mark_silent_hosts
@@ -139,7 +140,10 @@ class GuardedCluster:
 
     def apply(self, action="up", **overrides):
         """Record the topology as this action would."""
-        with changing(self.topology, action, Overrides(True, yes=True, **overrides)) as change, change.applying():
+        with (
+            changing(self.topology, action, Overrides(True, accept=list(Answer), **overrides)) as change,
+            change.applying(),
+        ):
             pass
 
     def apply_another_commit(self):

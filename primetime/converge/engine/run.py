@@ -25,7 +25,7 @@ from primetime.converge.engine.report import (
     RoleError,
     refusal,
 )
-from primetime.core import first_change, host_knowledge, interruptions, notices, ssh
+from primetime.core import host_knowledge, interruptions, notices, ssh
 from primetime.core.converge_process import Runner, start_runner
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.interruptions import Interruption
@@ -169,7 +169,7 @@ def _run(
         _send(process.stdin, "confirmed")
         message = follow()
     if BEGINS in message:
-        first_change.announce(topology.name)
+        interruptions.announce_first_change(topology.name)
         if recording:
             recording.begin()
         _send(process.stdin, "begin")

@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Any
 
 from primetime.core import error_text, identity, notices
+from primetime.core.confirmation import ACCEPT, Answer
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records.checkout import Origin, from_known_keys
@@ -143,7 +144,7 @@ def read(topology: Topology, state: ClusterState | None = None) -> GuardRecord |
     try:
         return _decode(json.loads(text), topology.name) if text else None
     except (ValueError, TypeError, KeyError, AttributeError):
-        hint = f"replace it with {topology.command('up', '--yes')}"
+        hint = f"replace it with {topology.command('up', '--yes', ACCEPT, Answer.NEW_RECORD)}"
         raise DamagedRecord(f"the guard record of {topology.name} is damaged", hint) from None
 
 

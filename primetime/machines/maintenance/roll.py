@@ -50,7 +50,7 @@ def roll(topology: Topology, group: str, progress: Progress, *, resume: bool = F
     if back:
         return _back(inventory, record, progress)
     _require_serving(inventory, progress, "before the first host")
-    lowered_limits.confirm(topology, record.nodes, yes=True)  # a refusal must come before a host has handed over
+    lowered_limits.confirm(topology, record.nodes)  # a refusal must come before a host has handed over
     done_before = len(record.done)
 
     def rank(node: NodeSpec) -> tuple[bool, int]:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.interruptions import Interruption
+from primetime.core.interruptions import PARKING, Interruption
 from primetime.core.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.tags import OWNER
@@ -23,15 +23,20 @@ from primetime.providers.ec2.resources.resource import Resource, Step
 from primetime.providers.ec2.scaling import emptying, reservations, show_risks
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2.names import EXPIRY_ACTION
-from primetime.topology.shows.schedule import next_broadcasts
+from primetime.topology.shows.schedule import WAKE_BEFORE, next_broadcasts
 
 EMPTY_S = 900.0
 STOPPED_S = 900.0  # EC2 powers off an instance that does not shut down, but that takes minutes
 POLL_S = 2.0
-WAKE_BEFORE = timedelta(hours=48)  # a nightly check then has two chances before the lead of a show
 
 Resources = Mapping[Key, ExistingResource]
-INTERRUPTION = Interruption("park the cluster")
+FINISHING = Interruption("finish parking the cluster")
+
+
+def list_interruptions(services: Aws, topology: Topology) -> list[Interruption]:
+    """For the guard. A cluster that has stopped serving cannot be kept ready for a show by a refusal."""
+    has_stopped = parking_record.read(services, topology) in (Phase.STOPPING, Phase.PARKED)
+    return [FINISHING if has_stopped else PARKING]
 
 
 def steps(found: Resources) -> list[Step]:

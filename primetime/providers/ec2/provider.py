@@ -11,7 +11,7 @@ from pathlib import Path
 
 from libcloud.common.types import LibcloudError
 
-from primetime.core import first_change, objections
+from primetime.core import interruptions, objections
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.plurals import plural
 from primetime.core.progress import Progress, Reporter
@@ -124,7 +124,7 @@ class Ec2Provider(Provider):
             preview.save(planned, topology, Path(options.save))
             lines.append(f"plan saved; apply it with {topology.command('up', '--plan', options.save, '--yes')}")
         if is_parked:
-            interrupting = [parking.INTERRUPTION] if planned.plan.steps else []
+            interrupting = parking.list_interruptions(services, topology) if planned.plan.steps else []
         else:
             interrupting = interrupting_steps.list_interruptions(planned.plan.steps, planned.found)
         preflight_warnings = preflight.warned if preflight else ()
@@ -396,11 +396,6 @@ class Ec2Provider(Provider):
             generators.terminate(self.services, self.topology.name, progress)  # of a rehearsal that was killed
             yield renew
 
-    def describe_override(self, action: str) -> str:
-        if action == "up" and cloud_of(self.topology).is_parked:
-            return "because no option allows parking now"
-        return super().describe_override(action)
-
     def frozen_groups(self) -> list[str]:
         return change_freeze.frozen_groups(self.services, self.topology)
 
@@ -414,11 +409,11 @@ class Ec2Provider(Provider):
 @contextmanager
 def _recording_partial(topology: Topology, change: GuardedChange) -> Iterator[None]:
     """Record the commit if the block fails after its first change. Else an older clone could undo the applied steps."""
-    was_untouched = topology.name in first_change.listeners
+    was_untouched = interruptions.is_untouched(topology.name)
     try:
         yield
     except PrimetimeError:
-        if was_untouched and topology.name not in first_change.listeners:
+        if was_untouched and not interruptions.is_untouched(topology.name):
             with suppress(PrimetimeError, LibcloudError):  # the step's error matters more
                 change.record_commit()
         raise

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from primetime.core import first_change, interruptions, notices
+from primetime.core import interruptions, notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Progress
 from primetime.drivers.aws.errors import CertificateRefused, NotInService, Unanswered
@@ -95,7 +95,7 @@ def up(
         if not attempt:
             interruptions.announce(topology.name, list_interruptions(planned.plan.steps, planned.found))
             _require_possible(services, topology, planned, progress)
-        first_change.announce(topology.name)
+        interruptions.announce_first_change(topology.name)
         if saved:
             note_unfinished(topology, saved_plan)
         empty_zookeepers = new_zookeepers.keep_from_voting(services, topology, planned.found)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, Protocol, cast, runtime_checkable
 
 from primetime import artifacts
-from primetime.core import distributions, first_change
+from primetime.core import distributions, interruptions
 from primetime.core.errors import NotAsDeclared
 from primetime.core.parallel import in_parallel
 from primetime.core.progress import Progress
@@ -108,7 +108,7 @@ def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool
     _require_addresses(topology, driver)
     if refused := host_differences.unchangeable(topology):
         raise NotAsDeclared("\n".join(map(str, refused)))
-    first_change.announce(topology.name)
+    interruptions.announce_first_change(topology.name)
     if isinstance(driver, RepairsNetwork):
         driver.ex_repair_network()
     steps = plan(topology, exists)

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 
 from primetime.artifacts import jvm_class_archive, loops, programs
-from primetime.core import architectures, first_change, interruptions, notices
+from primetime.core import architectures, interruptions, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.interruptions import Interruption
 from primetime.core.progress import Progress
@@ -65,7 +65,7 @@ def list_interruptions(topology: Topology) -> list[Interruption]:
     return [Interruption(f"restart {each.spec.name}") for each in setups if each.process.is_running and _step(each)]
 
 
-def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes: bool = False) -> int:
+def up(topology: Topology, progress: Progress, *, only_stores: bool = False) -> int:
     """Start all nodes, wait until they serve, and return how many were started.
 
     After an error or Ctrl-C, those are stopped again. Their data stays.
@@ -74,9 +74,9 @@ def up(topology: Topology, progress: Progress, *, only_stores: bool = False, yes
     fetch_programs(topology, progress)
     secrets.make_missing(topology)
     interruptions.announce(topology.name, list_interruptions(topology))
-    first_change.announce(topology.name)
+    interruptions.announce_first_change(topology.name)
     driver.ex_heal()
-    lowered_limits.confirm(as_processes(topology), yes=yes)
+    lowered_limits.confirm(as_processes(topology))
     for node in driver.nodes():
         if not node.is_running:
             node.kill()  # services that have outlived their supervisor would hold the ports

@@ -70,7 +70,7 @@ class ProcessesProvider(ThisMachineProvider):
             if options.prepare:
                 process_nodes.fetch_programs(topology, reporter.progress)
                 return Created()
-            changed = process_nodes.up(topology, reporter.progress, yes=options.yes)
+            changed = process_nodes.up(topology, reporter.progress)
         summary = f"{topology.name}: {plural(len(topology.nodes), 'node')} up as processes, {changed} started"
         warnings = [*self._warnings(), *idle_settings.warnings(topology)]
         return Created(changed=changed, lines=[summary, *limits(), *warnings])

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from primetime.core import confirmation, first_change
+from primetime.core import confirmation, interruptions
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, joined
 from primetime.core.progress import Progress
 from primetime.drivers.ssh import on_server
@@ -70,7 +70,7 @@ def up(topology: Topology, planned: Plan, progress: Progress) -> None:
     if planned.refused:
         raise NotAsDeclared(joined(planned.refused))
     _confirm_effects(planned)
-    first_change.announce(topology.name)
+    interruptions.announce_first_change(topology.name)
     if hosts_from.save(Path(topology.file), topology.servers.listed):
         progress(f"wrote {hosts_from.file_of(Path(topology.file))}: keep it in version control")
     if created := secrets.make_missing(topology):
@@ -91,7 +91,8 @@ def _confirm_effects(planned: Plan) -> None:
     of_new = [finding for finding in planned.findings if finding.check.split()[0] in new]
     harms = [f"on {each.check.split()[0]}, {each.found}" for each in of_new if effects.disturbs_owner(each)]
     if harms:
-        confirmation.confirm("; ".join(harms), "move those services, or admit their connections in base_allow")
+        hint = "move those services, or admit their connections in base_allow"
+        confirmation.confirm("; ".join(harms), hint, option=confirmation.Answer.DISTURBED_SERVICES.option)
 
 
 def release(

@@ -14,6 +14,7 @@ from primetime.core.recurrence import broadcast_name, instants
 from primetime.topology.shows.declared_shows import Show
 
 YEAR = timedelta(days=366)  # a series may skip dates, but not for longer
+WAKE_BEFORE = timedelta(hours=48)  # the lead of a show, so that a nightly check of a parked cluster has two chances
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from primetime.rolespec.settings import settings_classes
 from primetime.shows.poll_gains import PollGain
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
-from primetime.topology.shows.schedule import Broadcast, broadcasts
+from primetime.topology.shows.schedule import WAKE_BEFORE, Broadcast, broadcasts
 
 # The groups on the way of a vote, from the viewer's page to the live counts and the store.
 NEEDED = (
@@ -35,6 +35,19 @@ class Air:
     shows: Sequence[Broadcast] = ()
     polls: tuple[str, ...] = ()  # the open ones that gain votes, as in "poll final of quiz"
     frozen: Sequence[str] = ()  # AWS's names of groups
+
+
+@dataclass(frozen=True)
+class Calendar:
+    """The reasons against parking a cluster at the time `now`."""
+
+    now: datetime
+    shows: Sequence[Broadcast] = ()  # on air, or due within WAKE_BEFORE
+    frozen: Sequence[str] = ()
+
+
+def read_calendar(provider: Provider, strictest: Topology) -> Calendar:
+    return Calendar(datetime.now(UTC), shows_within(strictest, WAKE_BEFORE), provider.frozen_groups())
 
 
 def read(

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import timedelta
 
+from primetime.core.confirmation import Answer
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.objections import Level, Objection
 from primetime.core.refusals import CheckoutBehind, EmptySelector, Frozen, Refusal, ShowOnAir
@@ -13,11 +15,16 @@ from primetime.workflows.guards.situation import Lag, Situation
 from primetime.workflows.policy import Effect, Lock
 
 _WITH_HOTFIX = ("up", "converge", "roll", "app", "show")  # the commands that have this option
+_PARKING_MARGIN = timedelta(hours=1)  # before a show's lead: too little to park and wake again
 
 
 def objections(seen: Situation) -> list[Objection]:
-    """All objections to a command. A demo only gets a warning where another cluster gets a question."""
-    rules = (empty_variable, other_cluster, unknown_record, protected_data, on_air, behind, revoked_key, moved_backups)
+    """All objections to a command. A demo only gets a warning where another cluster gets a question.
+
+    Causes come first: another cluster's file, or an old one, also seems to end a show or to admit a key.
+    """
+    causes = (empty_variable, other_cluster, unknown_record, behind)
+    rules = (*causes, protected_data, parking, on_air, revoked_key, moved_backups)
     found = [objection for rule in rules for objection in rule(seen)]
     if seen.is_exempt:
         return [each._replace(level=Level.WARN) if each.level is Level.ASK else each for each in found]
@@ -35,7 +42,7 @@ def other_cluster(seen: Situation) -> Iterator[Objection]:
     if seen.other_owner and seen.action in ("up", "up --prepare", "demo"):
         yield Objection(Level.REFUSE, seen.other_owner)
     elif seen.other_owner:
-        yield _doubt_cluster(seen, seen.other_owner)
+        yield _doubt_cluster(seen, seen.other_owner)._replace(option=Answer.OTHER_FILE.option)
 
 
 def _doubt_cluster(seen: Situation, doubt: Refusal) -> Objection:
@@ -54,7 +61,7 @@ def unknown_record(seen: Situation) -> Iterator[Objection]:
         yield Objection(Level.REFUSE, error)
     elif isinstance(error, DamagedRecord) and seen.checks_checkout:
         problem = f"{error.message}, so nothing shows whether this checkout is behind"
-        yield Objection(Level.ASK, PrimetimeError(problem, hint="run git pull first"))
+        yield Objection(Level.ASK, PrimetimeError(problem, hint="run git pull first"), Answer.NEW_RECORD.option)
     elif seen.checks_checkout and not isinstance(error, NotAsDeclared):  # silent servers get the command's own advice
         is_repair = seen.overrides.hotfix and not seen.policy.applies_checkout
         yield Objection(Level.WARN if is_repair else Level.REFUSE, error)
@@ -67,9 +74,37 @@ def protected_data(seen: Situation) -> Iterator[Objection]:
         yield Objection(Level.REFUSE, deletion_refusal(seen.wish, seen.action))
 
 
+def parking(seen: Situation) -> Iterator[Objection]:
+    """Nothing wakes a parked cluster, so it is not parked near a show. Only a distant one can be set aside."""
+    if refusal := _refuse_parking(seen):
+        yield Objection(Level.REFUSE, refusal)
+
+
+def _refuse_parking(seen: Situation) -> Refusal | None:
+    calendar = seen.parking
+    if not calendar:
+        return None
+    show = min(calendar.shows, key=lambda each: each.since, default=None)
+    if show and show.since <= calendar.now:
+        hint = "wait; if the show is cancelled, first apply only that change, with --during-show"
+        return ShowOnAir(f"{show.name} is on air until {show.until:%H:%M} UTC, so parking is refused", hint)
+    if calendar.frozen:
+        hint = f"end the freeze with {seen.wish.command('show', 'freeze', '--end')}"
+        return Frozen(f"{seen.wish.name} is frozen, so parking is refused", hint)
+    if not (show and seen.strictest.protect_shows):
+        return None
+    if show.since <= calendar.now + _PARKING_MARGIN:
+        problem = f"{show.name} is on air from {show.since:%H:%M} UTC, so parking is refused"
+        return ShowOnAir(problem, "park after the show; if it is cancelled, first apply only that change")
+    if seen.overrides.during_show:
+        return None
+    problem = f"{show.name} needs its machines from {show.since:%a %H:%M} UTC, and nothing wakes a parked cluster"
+    return ShowOnAir(problem, "park after the show, or add --during-show and wake the cluster yourself")
+
+
 def on_air(seen: Situation) -> Iterator[Objection]:
     """On air, nothing that votes need is stopped without --during-show."""
-    if seen.overrides.during_show or seen.is_exempt or not seen.harm:
+    if seen.overrides.during_show or seen.is_exempt or not seen.harm or _refuse_parking(seen):
         return
     obstacle = _find_obstacle(seen)
     if obstacle and seen.strictest.protect_shows and not seen.policy.only_pauses:
@@ -110,8 +145,8 @@ def behind(seen: Situation) -> Iterator[Objection]:
     elif lag.lacking:
         is_meant = seen.overrides.hotfix or seen.overrides.allow_behind
         level = Level.ASK if lag.undoes_foreign_edit and not is_meant else Level.WARN
-        objection = Objection(level, PrimetimeError(lag.lacking))
-        yield objection._replace(option="--hotfix") if seen.action == "app deploy" else objection
+        option = "--hotfix" if seen.action == "app deploy" else Answer.UNDONE_EDIT.option
+        yield Objection(level, PrimetimeError(lag.lacking), option)
 
 
 def _refuse_checkout(seen: Situation, lag: Lag) -> CheckoutBehind:
@@ -141,7 +176,8 @@ def revoked_key(seen: Situation) -> Iterator[Objection]:
         )
         yield Objection(Level.REFUSE, CheckoutBehind(unknown, "run git pull, or remove that key from operators"))
     elif seen.may_undo:
-        yield Objection(Level.ASK, PrimetimeError(problem, "to keep a key out, remove it from operators"))
+        doubt = PrimetimeError(problem, "to keep a key out, remove it from operators")
+        yield Objection(Level.ASK, doubt, Answer.READMITTED_KEY.option)
 
 
 def moved_backups(seen: Situation) -> Iterator[Objection]:
@@ -153,4 +189,17 @@ def moved_backups(seen: Situation) -> Iterator[Objection]:
     listed = [settings["backup_to"], *(place["to"] for place in settings.get("backup_earlier", ()))]
     if applied not in listed:
         problem = f"backups move to {settings['backup_to']}, so erasures would miss those in {applied}"
-        yield Objection(Level.ASK, PrimetimeError(problem, "list the old place in earlier under backup, or delete it"))
+        doubt = PrimetimeError(problem, "list the old place in earlier under backup, or delete it")
+        yield Objection(Level.ASK, doubt, Answer.UNLISTED_BACKUPS.option)
+
+
+def kept_shows(seen: Situation) -> Iterator[Objection]:
+    """A show is deleted only if the applied topology has given it up too."""
+    hint = f"if {seen.wish.given} is current, run {seen.applying_command} first"
+    if seen.received_show:
+        problem = f"{seen.received_show} is declared in the last applied topology, so phones may still send its events"
+        is_meant = seen.overrides.hotfix or seen.is_exempt
+        yield Objection(Level.WARN if is_meant else Level.REFUSE, CheckoutBehind(problem, hint))
+    if seen.deletes_old_shows and not (seen.applied.keep_shows or seen.applied.keep_days or seen.is_exempt):
+        problem = "the last applied topology has no keep_shows or keep_days, so no show is old"
+        yield Objection(Level.REFUSE, CheckoutBehind(problem, hint))

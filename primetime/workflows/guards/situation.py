@@ -10,7 +10,7 @@ from primetime.inventory.records import review_wording
 from primetime.inventory.records.guard_record import GuardRecord
 from primetime.inventory.records.record_review import Review
 from primetime.topology import Topology
-from primetime.workflows.guards.air import Air
+from primetime.workflows.guards.air import Air, Calendar
 from primetime.workflows.policy import NO_OVERRIDES, Overrides, Policy
 
 
@@ -54,11 +54,20 @@ class Situation:
     other_owner: Refusal | None = None  # if another topology file has created the local cluster
     is_generated: bool = False  # primetime has derived the file from the user's
     applied_by: str = "converge"  # the command that applies shows and settings on this provider
+    applying_command: str = ""  # its command line
     checks_checkout: bool = False
     lag: Lag | None = None
     harm: str = ""  # the next step, if it stops something that votes need: "restart primetime-redis on cache-1"
     air: Air | None = None
     way_on_air: str = "or add --during-show"
+    parking: Calendar | None = None  # if the next step parks the cluster
+    received_show: str | None = None  # the show to delete, if phones may send its events by the applied topology
+    deletes_old_shows: bool = False
+
+    @property
+    def applied(self) -> Topology:
+        """The topology with the shows and protections of the record."""
+        return self.record.imposed_on(self.wish) if self.record else self.wish
 
     @property
     def strictest(self) -> Topology:

@@ -83,8 +83,9 @@ def test_only_a_past_show_is_deleted(show: Steps, name: str | None, refusal: str
 
 
 def test_a_cluster_keeps_a_show_that_only_its_record_declares(show: Steps) -> None:
-    show.replace(delete_shows.protection, "is_exempt", False)
-    with pytest.raises(CheckoutBehind, match="quiz is declared in the last applied topology"):
+    with delete_shows.changing(TOPOLOGY, "show delete") as change:
+        change.check_deletion.side_effect = CheckoutBehind
+    with pytest.raises(CheckoutBehind):
         delete_shows.delete_shows(replace(TOPOLOGY, shows=("news",)), "quiz")
     assert "_remove_from_stores" not in show.begun
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.core import first_change, git_checkout, interruptions, notices
+from primetime.core import git_checkout, interruptions, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.interruptions import Interruption
 from primetime.core.refusals import CheckoutBehind, DataProtected, Frozen, Locked, OtherCluster, ShowOnAir, Unanswered
@@ -323,8 +323,8 @@ def test_a_commit_is_recorded_once_unless_it_has_failed_before_any_change(
     cluster, monkeypatch, exit_code, has_begun, checks_commit, times
 ):
     monkeypatch.setattr(origin_recording, "record_checkout", record := Answers(None))
-    monkeypatch.setattr(first_change, "listeners", {} if has_begun else {NAME: None})
     change = surveyed(cluster, "converge", checks_commit=checks_commit)
+    change.listener.before_first_change = None if has_begun else pytest.fail
     change.exit_code = exit_code
     change.record_commit()
     change.record_commit()

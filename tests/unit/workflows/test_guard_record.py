@@ -8,10 +8,11 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+import yaml
 
 from primetime import cli
 from primetime.backup.pruning import Retention
-from primetime.core import confirmation, first_change, notices, paths
+from primetime.core import confirmation, interruptions, notices, paths
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, UsageError
 from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed, OtherCluster, ShowOnAir, Unanswered
 from primetime.core.terminal.console import Console
@@ -36,7 +37,6 @@ from primetime.workflows.policy import Overrides
 from tests.support.aws.answers import Answers
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, admit
 from tests.support.hbase.memory_hbase import ReadHbase
-from tests.support.released_guards import enter
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_a_failed_command_loosens_nothing_but_protect_data(cluster, has_saved_pl
     before = guard_record.read(cluster.topology)
     cluster.declare(keep_shows=1, shows=["film"])
     with suppress(NotAsDeclared), changing(cluster.topology, "up") as up, up.applying(has_saved_plan=has_saved_plan):
-        first_change.announce(NAME)
+        interruptions.announce_first_change(NAME)
         raise NotAsDeclared("a host has failed")
     assert guard_record.read(cluster.topology) == replace(before, shows=("quiz", "film"), protect_data=has_saved_plan)
 
@@ -79,7 +79,7 @@ def test_failed_operations_keep_the_retention_but_a_host_that_is_down_does_not(c
     cluster.declare(keep_shows=20)
     cluster.apply()
     with changing(replace(cluster.topology, keep_shows=1), "converge") as change, change.applying():
-        first_change.announce(NAME)
+        interruptions.announce_first_change(NAME)
         change.exit_code = exit_code
     assert guard_record.read(cluster.topology).keep_shows == kept
 
@@ -119,7 +119,9 @@ def test_an_unreadable_record_is_not_taken_for_none(cluster, text, is_replaced):
 
 @pytest.mark.parametrize("line", ["up", "converge", "app deploy"])
 def test_no_checkout_is_applied_while_the_record_is_unreadable_also_without_any_key(cluster, line):
-    enter(cluster, "quiet")
+    data = yaml.safe_load(cluster.file.read_text())
+    del data["operators"]
+    cluster.file.write_text(yaml.safe_dump(data))
     cluster_record.write(cluster.topology, "guards", '{"format": 2}')
     assert "a newer primetime" in cluster.run(line.split())
 
@@ -244,6 +246,11 @@ def test_the_live_page_keeps_to_its_cluster_and_spares_a_protected_show(cluster,
         control.kill("cache-1")
 
 
+def expired_shows(hbase, topology):
+    with changing(topology, "show delete") as change:
+        return [past.show for past in delete_shows._expired_shows(hbase, change, guard_record.as_applied(topology))]
+
+
 @pytest.mark.parametrize(
     ("recorded", "old"),
     [({"keep_shows": 1}, "bcd"), ({"keep_shows": 3}, "d"), ({"keep_shows": 1, "shows": ["c"]}, "bd")],
@@ -254,10 +261,10 @@ def test_a_show_is_old_only_by_both_file_and_record(cluster, monkeypatch, record
     cluster.declare(protect_data=True, **recorded)
     cluster.apply()
     cluster.declare(keep_shows=1)
-    applied = guard_record.as_applied(cluster.topology)
-    assert [past.show for past in delete_shows._expired_shows(None, cluster.topology, applied)] == list(old)
+    assert expired_shows(None, cluster.topology) == list(old)
+    guard_record.update(cluster.topology, None, keep_shows=0)
     with pytest.raises(CheckoutBehind, match="no keep_shows"):
-        delete_shows._expired_shows(None, cluster.topology, replace(applied, keep_shows=0))
+        expired_shows(None, cluster.topology)
 
 
 @pytest.mark.parametrize(
@@ -270,10 +277,9 @@ def test_keep_days_deletes_more_only_after_it_is_applied(cluster, monkeypatch, r
     cluster.declare(protect_data=True, **recorded)
     cluster.apply()
     cluster.declare(keep_days=5)
-    applied = guard_record.as_applied(cluster.topology)
     assert guard_record.strictest(cluster.topology).keep_days == recorded.get("keep_days", 0)
     assert ("keep_days" in Review(cluster.topology, guard_record.read(cluster.topology)).dropped) == (old != "bc")
-    assert [past.show for past in delete_shows._expired_shows(ReadHbase(), cluster.topology, applied)] == list(old)
+    assert expired_shows(ReadHbase(), cluster.topology) == list(old)
 
 
 def test_a_show_that_one_collector_accepts_is_a_question(cluster, monkeypatch):

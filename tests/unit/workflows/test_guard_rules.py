@@ -7,6 +7,7 @@ import pytest
 import yaml
 
 from primetime.core import confirmation, notices, objections
+from primetime.core.confirmation import Answer
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem
 from primetime.core.objections import Level, Objection
 from primetime.core.refusals import OtherCluster, Unanswered
@@ -15,7 +16,7 @@ from primetime.topology import parse
 from primetime.topology.shows.schedule import broadcasts
 from primetime.workflows.commands import POLICIES
 from primetime.workflows.guards import rules
-from primetime.workflows.guards.air import Air
+from primetime.workflows.guards.air import Air, Calendar
 from primetime.workflows.guards.situation import Lag, Situation
 from primetime.workflows.policy import Overrides
 from tests.support.guarded_cluster import declaration
@@ -167,7 +168,7 @@ def test_a_checkout_undoes_an_applied_change_only_on_purpose(action, lag, known,
     assert levels(action, lag=lag, **known) == expected
 
 
-@pytest.mark.parametrize(("action", "option"), [("converge", "--yes"), ("app deploy", "--hotfix")])
+@pytest.mark.parametrize(("action", "option"), [("converge", "--accept undone-edit"), ("app deploy", "--hotfix")])
 def test_a_question_about_a_colleagues_edit_names_an_option_that_the_command_has(action, option):
     [found] = rules.objections(situation(action, lag=FOREIGN_EDIT))
     assert found.option == option
@@ -227,16 +228,61 @@ def test_applying_a_file_that_forgets_a_place_of_backups_is_a_question(action, a
     assert levels(action, record=record, wish=replace(WISH, settings=settings)) == expected
 
 
-def test_the_first_refusal_precedes_all_questions_and_warnings(monkeypatch):
+def test_a_refusal_lists_all_obstacles_and_precedes_the_warnings(monkeypatch):
     monkeypatch.setattr(confirmation, "_ask", None)
-    warning, question, first, second = (
-        Objection(Level[name], PrimetimeError(str(number)))
-        for number, name in enumerate(("WARN", "ASK", "REFUSE", "REFUSE"))
-    )
-    with notices.diverted_to((printed := []).append):
-        with pytest.raises(PrimetimeError) as raised:
+    warning = Objection(Level.WARN, PrimetimeError("late"))
+    question = Objection(Level.ASK, PrimetimeError("small", "raise it"), Answer.LOWER_LIMIT.option)
+    second_question = Objection(Level.ASK, PrimetimeError("moved", "list it"), Answer.UNLISTED_BACKUPS.option)
+    first = Objection(Level.REFUSE, OtherCluster("foreign", "rename it"))
+    second = Objection(Level.REFUSE, PrimetimeError("busy", "wait"))
+    asked = "small: raise it, or add --accept lower-limit"
+    with notices.diverted_to((printed := []).append), confirmation.answering(True):
+        with pytest.raises(OtherCluster) as raised:
             objections.enforce([warning, question, first, second])
-        assert (raised.value, printed) == (first.error, [])
-        with pytest.raises(Unanswered):
-            objections.enforce([warning, question])
-    assert printed == ["warning: 0"]
+        assert str(raised.value).splitlines() == ["foreign: rename it", "also: busy: wait", f"also: {asked}"]
+        with pytest.raises(Unanswered) as raised:
+            objections.enforce([question, second_question])
+        assert str(raised.value).splitlines() == [asked, "also: moved: list it, or add --accept unlisted-backups"]
+        assert printed == []
+        with confirmation.accepting(["lower-limit"]), pytest.raises(Unanswered, match=r"^moved"):
+            objections.enforce([warning, question, second_question])
+    assert printed == ["warning: late", "warning: small: raise it"]
+
+
+def test_a_checkout_that_is_behind_is_named_before_the_show_that_it_would_end():
+    found = rules.objections(situation("converge", lag=BEHIND, **LIVE_POLL))
+    assert [each.error.code for each in found] == ["checkout_behind", "on_air"]
+
+
+@pytest.mark.parametrize(
+    ("hours_ahead", "known", "text"),
+    [
+        (0, {"overrides": Overrides(during_show=True), "record": DEMO}, "is on air until"),
+        (0, LIVE_POLL, "is on air until"),
+        (1, {"overrides": Overrides(during_show=True)}, "is on air from"),
+        (1, {"wish": replace(WISH, protect_shows=False), "record": None}, ""),
+        (2, {}, "nothing wakes a parked cluster"),
+        (2, {"overrides": Overrides(during_show=True)}, ""),
+    ],
+)
+def test_the_nearer_a_show_is_the_less_can_allow_parking(hours_ahead, known, text):
+    [show] = broadcasts(TIMED.timed, datetime(2030, 1, 5, tzinfo=UTC), datetime(2030, 1, 6, tzinfo=UTC))
+    calendar = Calendar(show.since - timedelta(hours=hours_ahead), [show])
+    found = rules.objections(situation("up", parking=calendar, **known))
+    assert [text in each.error.message for each in found] == [True] * bool(text)
+
+
+@pytest.mark.parametrize(
+    ("known", "expected"),
+    [
+        ({}, []),
+        ({"received_show": "quiz"}, [Level.REFUSE]),
+        ({"received_show": "quiz", "overrides": HOTFIX}, [Level.WARN]),
+        ({"received_show": "quiz", "record": DEMO}, [Level.WARN]),
+        ({"deletes_old_shows": True, "overrides": HOTFIX}, [Level.REFUSE]),
+        ({"deletes_old_shows": True, "record": replace(RECORD, keep_days=30)}, []),
+        ({"deletes_old_shows": True, "record": DEMO}, []),
+    ],
+)
+def test_a_show_is_deleted_only_if_the_applied_topology_has_given_it_up(known, expected):
+    assert [each.level for each in rules.kept_shows(situation("show delete", **known))] == expected

@@ -157,10 +157,10 @@ def test_protected_data_stays_until_a_topology_without_the_key_is_applied(cluste
 def test_a_second_file_of_the_same_name_destroys_nothing(cluster):
     cluster.file.with_name("made-from.json").write_text(json.dumps({"file": __file__}))
     creating = dict.fromkeys(("up", "up --prepare", "demo", "down --keep-data"), "other_cluster")
-    asked = {action for action in having(cluster, "lock", "") if "--yes" not in words_of(action)}
-    refused = dict.fromkeys(asked, "not_confirmed") | having(cluster, "destroys", "other_cluster") | creating
+    refused = having(cluster, "lock", "not_confirmed") | having(cluster, "destroys", "other_cluster") | creating
     assert not_admitted(cluster) == refused
-    assert cluster.run(["converge", "--yes"]) == ADMITTED and "which has the same name" in cluster.stderr
+    assert cluster.run(["converge", "--yes"]) == "not_confirmed" and "--accept other-file" in cluster.stderr
+    assert cluster.run(["converge", "--accept", "other-file"]) == ADMITTED and "the same name" in cluster.stderr
 
 
 @pytest.mark.parametrize("cluster", ["ec2"], indirect=True)

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from primetime.core import confirmation, first_change, notices
+from primetime.core import confirmation, interruptions, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.progress import SILENT
 from primetime.core.refusals import CheckoutBehind, NotConfirmed
@@ -193,7 +193,7 @@ def test_a_failed_command_records_a_revocation_but_a_refused_plan_no_admission(o
         own.declare(operators)
         with suppress(NotAsDeclared), changing(own.topology, "up") as up, up.applying(has_saved_plan=has_plan):
             if not has_plan:
-                first_change.announce(own.topology.name)
+                interruptions.announce_first_change(own.topology.name)
             raise NotAsDeclared("it has failed")
         assert own.record.revoked == REVOKED
 

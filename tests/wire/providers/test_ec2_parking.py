@@ -225,7 +225,7 @@ def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
     assert_refused(ShowOnAir, "is on air from", with_show(timedelta(hours=1)) + KEY)
     assert_refused(ShowOnAir, "nothing wakes a parked cluster", with_show(timedelta(hours=40)) + KEY)
     refusals = str(plan(evening.declare(with_show(timedelta()) + KEY)).refused)
-    assert "no option allows parking" in refusals and "--during-show" not in refusals
+    assert "so parking is refused" in refusals and "add --during-show" not in refusals
     assert_refused(
         PrimetimeError,
         "differs from its file in master-2",
@@ -239,7 +239,7 @@ def test_a_refused_parking_leaves_the_collectors_serving(evening, monkeypatch):
     assert_refused(PrimetimeError, "no such bucket")
     change_freeze.freeze(evening.group.services, evening.declare(AWAKE), True)
     assert_refused(Frozen, "so parking is refused", during_show=True)
-    assert_refused(Frozen, "no option allows parking")
+    assert_refused(Frozen, "so parking is refused")
     change_freeze.freeze(evening.group.services, evening.declare(AWAKE), False)
     tags = tagged("volume", {OWNER: "evening", NAME: "collector"})
     evening.group.services.ec2.connection.invoke("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **tags)

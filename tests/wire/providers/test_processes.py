@@ -163,8 +163,8 @@ def test_a_memory_limit_below_the_data_is_announced(cluster, monkeypatch):
     cluster.declare(settings={"redis_maxmemory_mb": 2})
     warning = "redis_maxmemory_mb falls from 48 to 2 MiB, but"
     assert warning in cluster.run("plan").stderr
-    assert warning in cluster.run("up", code=2).stderr
-    assert warning in cluster.run("up", "--yes").stderr
+    assert "or add --accept lower-limit" in cluster.run("up", "--yes", code=2).stderr
+    assert warning in cluster.run("up", "--accept", "lower-limit").stderr
     assert "falls" not in cluster.run("up").stderr
 
 

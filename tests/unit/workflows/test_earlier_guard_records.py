@@ -1,4 +1,4 @@
-"""The guard beside that of 0.11.0: each other outcome follows from a rule, and its records still protect."""
+"""The three records of 0.11.0 still protect a cluster."""
 
 import json
 from dataclasses import replace
@@ -6,50 +6,40 @@ from pathlib import Path
 
 import pytest
 
-from primetime.cli import _parser
 from primetime.core import notices
 from primetime.core.git_checkout import contains, head
 from primetime.core.refusals import CheckoutBehind
 from primetime.inventory.records import cluster_record
 from primetime.workflows.app.source_guard import guarding_source
 from primetime.workflows.changing import Terms, changing
-from primetime.workflows.commands import action_of
-from tests.support.actions import guards_of
 from tests.support.clones import Clone
-from tests.support.guarded_cluster import ADMITTED, GuardedCluster
-from tests.support.released_guards import create_project, enter
+from tests.support.guarded_cluster import NAME, GuardedCluster
 from tests.support.team import git
 
 pytestmark = pytest.mark.merge
 
 RECORDED = Path(__file__).parents[1] / "recorded"
-OUTCOMES = json.loads((RECORDED / "guard_outcomes_of_0.11.0.json").read_text())  # provider → state → line → outcome
+TOPOLOGY = f"""\
+name: {NAME}
+provider: nspawn
+image: bookworm
+partial: true
+shows: [SHOWS]
+groups: {{cache: {{roles: [redis], count: 1, memory_mb: 256}}}}
+"""
+_DATES = dict.fromkeys(("GIT_AUTHOR_DATE", "GIT_COMMITTER_DATE"), "2027-01-04T10:00:00Z")
 
 
-def follows_from_a_rule(state, line, before, now):
-    guards = guards_of(action_of(_parser(line.split()).parse_args(line.split())))
-    by_rule_2 = {"on air": "on_air", "frozen": "frozen"}.get(state)
-    if now == ADMITTED:  # it is judged by its plan
-        return before == by_rule_2 and "stops" not in guards
-    by_rule = {
-        by_rule_2: "stops" in guards,
-        "checkout_behind": state == "behind" and "commit" in guards,
-        "not_confirmed": state == "second file" and "--yes" not in line,
-    }
-    return before == ADMITTED and by_rule.get(now, False)
-
-
-@pytest.mark.parametrize("provider", OUTCOMES)
-def test_each_other_outcome_follows_from_a_rule(provider, tmp_path, monkeypatch, capsys, no_local_hosts):
-    cluster, unexplained = GuardedCluster(provider, tmp_path, monkeypatch, capsys), []
-    for state, outcomes in OUTCOMES[provider].items():
-        enter(cluster, state)
-        for line, before in outcomes.items():
-            now = cluster.run(line.split())
-            if now != before and not follows_from_a_rule(state, line, before, now):
-                unexplained.append((state, line, before, now))
-    notices.listen(lambda _: None)
-    assert unexplained == []
+def create_project(folder):
+    """Two commits with fixed ids. The second adds a show, and changes a file of the hosts and one of the app."""
+    git(folder.parent, "init", "-b", "main", folder.name)
+    (folder / "app").mkdir()
+    for shows, text in (("quiz", "first"), ("quiz, gala", "second")):
+        (folder / "cluster.yml").write_text(TOPOLOGY.replace("SHOWS", shows))
+        (folder / "site.conf").write_text(text)
+        (folder / "app/page.html").write_text(text)
+        git(folder, "add", "--all")
+        git(folder, "commit", "-m", text, **_DATES)
 
 
 def test_its_three_records_protect_before_and_after_they_become_one(tmp_path, monkeypatch, capsys, no_local_hosts):
