@@ -8,9 +8,9 @@ RUN apt-get -qq update \
         >/tmp/apt.log 2>&1 || { cat /tmp/apt.log && false; }; } \
     && : >/etc/machine-id && rm -f /var/lib/dbus/machine-id /tmp/apt.log
 
-# Debian's own Python is too old. This one is outside the cache, which a volume hides.
+# Debian's own Python is too old. This one is part of the image, so that no container fetches it again.
 COPY bin/get-python /tmp/
-RUN python=$(PRIMETIME_CACHE=/opt sh /tmp/get-python) && ln -s "$python" /usr/local/bin/ && rm /tmp/get-python
+RUN python=$(XDG_DATA_HOME=/usr/local/share sh /tmp/get-python) && ln -s "$python" /usr/local/bin/ && rm /tmp/get-python
 
 FROM packages
 COPY . /opt/primetime

@@ -25,11 +25,14 @@ def podman():
 
 
 def documented_options(is_privileged, port):
-    """The words after `docker run`, with a free port, this machine's cache, and no terminal."""
+    """The words after `docker run`, with a free port, this machine's cache, and no terminal.
+
+    The cache's Python environments are hidden, because they belong to this machine's Python.
+    """
     lines = [line for block in blocks(REPO / "docs" / "start/demo.md") for line in block.commands]
     line = next(line for line in lines if line.startswith("docker run") and ("--privileged" in line) == is_privileged)
     line = line.replace(":8300:", f":{port}:").replace("primetime-cache:", f"{cache()}:").replace(" -it ", " ")
-    return shlex.split(line)[2:]
+    return ["-v", "/root/.cache/primetime/venv", *shlex.split(line)[2:]]
 
 
 @pytest.mark.parametrize("is_privileged", [False, True], ids=["processes", "hosts"])

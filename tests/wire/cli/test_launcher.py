@@ -1,4 +1,4 @@
-"""bin/primetime finds a suitable Python, or says how to get one before it installs anything."""
+"""bin/primetime finds a suitable Python, or fetches one."""
 
 import hashlib
 import os
@@ -46,44 +46,53 @@ def launch(folder: Path, pythons: dict[str, str], programs: dict[str, str], **va
 
 
 SHA256SUM = shutil.which("sha256sum")
-UBUNTU = {"uname": "echo Linux", "sha256sum": f"exec {SHA256SUM}", "apt-get": 'echo >"$HOME/apt-was-called"'}
-FEDORA = {"uname": "echo Linux", "sha256sum": f"exec {SHA256SUM}", "dnf": "exit 1"}
+UBUNTU = {"uname": "echo Linux", "sha256sum": f"exec {SHA256SUM}", "apt-get": "true"}
 MAC = {"uname": "echo Darwin", "shasum": f'[ "$*" = "-a 256" ] && exec {SHA256SUM}'}
 
 
-@pytest.mark.parametrize(
-    ("programs", "command"),
-    [(UBUNTU, f"{REPO}/bin/get-python"), (FEDORA, "dnf install python3.14"), (MAC, "brew install python@3.14")],
-)
-def test_an_old_python_is_refused_before_anything_is_installed(
-    programs: dict[str, str], command: str, tmp_path: Path
-) -> None:
-    done = launch(tmp_path, {"system": "3.13.5"}, programs)
-    [line] = done.stderr.splitlines()
-    assert done.returncode == 1
-    assert f"Python 3.14 or newer is needed, but this machine has Python 3.13.5: run '{command}'" in line
-    assert not (tmp_path / "apt-was-called").exists() and not (tmp_path / ".cache").exists()
-
-
 # Creates an environment with the Python that is called `fetched` here.
-MICROMAMBA = 'mkdir -p "$6/bin" "$6/ssl" && ln -s "${0%/*}/fetched" "$6/bin/python3.14"'
+MICROMAMBA = {"micromamba": 'mkdir -p "$6/bin" "$6/ssl" && ln -s "${0%/*}/fetched" "$6/bin/python3.14"'}
+COMPILERS = {"cc": "true", "cargo": "true"}
 
 
-@pytest.mark.parametrize("variable", ["CI", "JENKINS_URL", "PRIMETIME_LAUNCHER"])
-def test_a_ci_job_and_the_demo_s_vm_fetch_the_python_and_later_commands_find_it(variable: str, tmp_path: Path) -> None:
-    pythons, programs = {"system": "3.11.2", "fetched": "3.14.8"}, UBUNTU | {"micromamba": MICROMAMBA}
-    first = launch(tmp_path, pythons, programs, **{variable: "true"})
+@pytest.mark.parametrize("system", ["3.11.2", "3.15.1"], ids=["too old", "lacks compilers"])
+def test_a_missing_python_is_fetched_once_and_outlasts_the_cache(system: str, tmp_path: Path) -> None:
+    pythons = {"system": system, "fetched": "3.14.8"}
+    first = launch(tmp_path, pythons, UBUNTU | MICROMAMBA)
     assert first.stdout == "runs with 3.14.8\n", first.stderr
-    later = launch(tmp_path, pythons, programs)
+    assert f"installing it from conda-forge into {tmp_path}/.local/share/primetime/python/3.14" in first.stderr
+    later = launch(tmp_path, pythons, UBUNTU)
     assert (later.stdout, later.stderr) == (first.stdout, "")
+
+    shutil.rmtree(tmp_path / ".cache")
+    without_cache = launch(tmp_path, pythons, UBUNTU | {"micromamba": "exit 1"})
+    assert without_cache.stdout == first.stdout, without_cache.stderr
+
+
+def test_a_mac_without_python_or_micromamba_is_sent_to_homebrew(tmp_path: Path) -> None:
+    done = launch(tmp_path, {"system": "3.9.6"}, MAC)
+    assert (done.returncode, "run 'brew install python@3.14'" in done.stderr) == (1, True), done.stderr
+
+
+def test_a_chosen_python_that_is_too_old_is_refused(tmp_path: Path) -> None:
+    done = launch(tmp_path, {"system": "3.13.5"}, UBUNTU | MICROMAMBA, PRIMETIME_PYTHON="system")
+    assert (done.returncode, "PRIMETIME_PYTHON names Python 3.13.5" in done.stderr) == (1, True), done.stderr
+
+
+def test_an_environment_whose_python_is_gone_is_made_again(tmp_path: Path) -> None:
+    launch(tmp_path, {"system": "3.14.8"}, UBUNTU)
+    [link] = tmp_path.glob(".cache/primetime/venv/*/bin/python")
+    link.unlink()
+    link.symlink_to(tmp_path / "deleted")
+    assert launch(tmp_path, {}, UBUNTU).stdout == "runs with 3.14.8\n"
 
 
 @pytest.mark.parametrize(
     ("compilers", "lacking"),
     [({}, "lacks a C compiler (cc) and Rust (cargo):"), ({"cc": "true"}, "lacks Rust (cargo):")],
 )
-def test_a_newer_python_that_cannot_compile_names_the_compilers(compilers, lacking: str, tmp_path: Path) -> None:
-    done = launch(tmp_path, {"system": "3.15.1"}, UBUNTU | compilers | {"xargs": "exit 1"})
+def test_a_chosen_python_that_cannot_compile_names_the_compilers(compilers, lacking: str, tmp_path: Path) -> None:
+    done = launch(tmp_path, {"system": "3.15.1"}, UBUNTU | compilers | {"xargs": "exit 1"}, PRIMETIME_PYTHON="system")
     assert done.returncode == 1
     assert f"Python 3.15.1 must compile some packages, but this machine {lacking}" in done.stderr
 
@@ -92,7 +101,7 @@ def test_a_newer_python_that_cannot_compile_names_the_compilers(compilers, lacki
     ("pythons", "programs", "chosen"),
     [
         ({"system": "3.9.6", "python3.14": "3.14.2", "python3": "3.15.0"}, MAC, "3.14.2"),
-        ({"system": "3.11.2", "python3": "3.15.1"}, UBUNTU, "3.15.1"),
+        ({"system": "3.11.2", "python3": "3.15.1"}, UBUNTU | COMPILERS, "3.15.1"),
         ({"system": "3.15.1", "python3.14": "3.14.8"}, UBUNTU, "3.14.8"),
     ],
 )
