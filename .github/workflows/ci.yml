@@ -16,7 +16,7 @@ jobs:
     outputs:
       cases: ${{ steps.list.outputs.cases }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - run: .ci/run --lint
@@ -42,11 +42,11 @@ jobs:
     env:
       PRIMETIME_PYTHON: ${{ matrix.python }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - if: matrix.name == 'python-3.15'  # orjson has no wheel for it
         uses: dtolnay/rust-toolchain@stable
       - run: bin/primetime test --junit reports
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-${{ matrix.name }}
@@ -64,10 +64,10 @@ jobs:
       matrix:
         shard: [services, hosts, quick]  # quick again, with the privileges and programs that a container lacks
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: ${{ matrix.shard }}
         run: .ci/run --shard ${{ matrix.shard }} --junit reports
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-${{ matrix.shard }}
@@ -79,12 +79,12 @@ jobs:
     if: github.ref_type == 'tag'
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # the tests of upgrades check out the last release
       - run: .ci/run
       - run: .ci/run --release --junit reports
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-release
@@ -97,7 +97,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: |
@@ -122,12 +122,12 @@ jobs:
       fail-fast: false
       matrix: ${{ fromJSON(needs.checks.outputs.cases) }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: |
           sudo apt-get update -q
           sudo apt-get install -qy systemd-container mmdebstrap nftables maven debian-archive-keyring gpg
       - run: sudo --preserve-env=CI bin/primetime validate ${{ matrix.role }} --on ${{ matrix.on }} --junit validate.xml
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-validate-${{ matrix.role }}-${{ matrix.on }}

@@ -16,11 +16,11 @@ jobs:
     runs-on: [self-hosted, debian]
     timeout-minutes: 360
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # the tests of upgrades check out earlier revisions
       - run: .ci/run --release --junit reports
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-all
@@ -31,7 +31,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: |
           sudo apt-get update -q
           sudo apt-get install -qy systemd-container mmdebstrap nftables maven debian-archive-keyring gpg
@@ -43,7 +43,7 @@ jobs:
           echo "jenkins_jobs_from = '$GITHUB_SERVER_URL/$GITHUB_REPOSITORY'" >>group_data/jenkins.py
           echo "jenkins_deploy_agents = ['deploy-1']" >>group_data/jenkins.py
       - run: sudo --preserve-env=CI bin/primetime validate jenkins --on trixie --junit validate.xml
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: reports-jenkins

@@ -17,8 +17,8 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.merge
 
 MAIN, HASH = "refs/heads/live", "a" * 40
-FIRST_WITH_NODE_24 = {"checkout": 5, "upload-artifact": 6, "download-artifact": 7, "configure-aws-credentials": 6}
-FIRST_WITH_NODE_24 |= dict.fromkeys(("cache", "restore", "save"), 5)
+CURRENT_ACTIONS = {"checkout": 7, "upload-artifact": 7, "download-artifact": 8, "configure-aws-credentials": 6}
+CURRENT_ACTIONS |= dict.fromkeys(("cache", "restore", "save"), 6)
 
 
 def text_of(system, file=""):
@@ -160,10 +160,10 @@ def test_no_job_that_reaches_hosts_restores_a_cache():
     assert not any("cache" in job for job in gitlab.values() if "extends" in job)
 
 
-def test_no_action_needs_node_20():
+def test_all_workflows_use_the_current_actions():
     texts = [text_of("github"), *(file.read_text() for file in REPO.glob(".github/workflows/*"))]
     used = set(re.findall(r"uses: \S+/(\S+)@v(\d+)", "".join(texts)))
-    assert used and [name for name, version in used if int(version) < FIRST_WITH_NODE_24[name]] == []
+    assert used and [name for name, version in used if int(version) != CURRENT_ACTIONS[name]] == []
 
 
 @pytest.mark.parametrize("job", ["plan", "apply", "drift"])
