@@ -24,18 +24,21 @@ _UNREACHABLE = (
     r"|failure (in name )?resol|Name or service not known|Unknown ?host|No route to host|NewConnectionError"
     r"|ENOTFOUND|EAI_AGAIN|ECONN(REFUSED|RESET)|ENETUNREACH|Could not (resolve host|fetch specs)"
 )
+_REFUSED = (
+    r"\b40[137]\W+(Unauthorized|Forbidden|Proxy|Client Error)|(HTTP error|status(?: code)?:) 40[137]\b"
+    r"|in handle_401"  # pip asks for a name, and crashes because nothing answers
+)
 _DOWNLOADING = re.compile(r"Failed to fetch|Could not fetch|curl: \(6\)|npm (ERR!|error)|WARNING: Retrying")
 # The first match counts: pip reports a bad certificate as a broken connection.
 _CAUSES = {
     r"DO NOT MATCH THE HASHES": "the index serves another file than the locked one: find out why before you use it",
     r"No space left|enough free space|quota exceeded": "free some disk space, or set PRIMETIME_CACHE to another disk",
     r"certificate.verif|PKIX|trustAnchors|is NOT trusted": "add the mirror's authority to this machine's certificates",
-    r"\b40[137]\W+(Unauthorized|Forbidden|Proxy|Client Error)|(HTTP error|status(?: code)?:) 40[137]\b": (
-        "access was refused, so check the login for this source or proxy. If only root can read it, use sudo"
-    ),
+    _REFUSED: "access was refused, so check the login for this source or proxy. If only root can read it, use sudo",
     _UNREACHABLE: ("connect this machine to its mirror, or {without_network}"),
-    r"from versions: none": (  # all that pip says if it makes no retries
-        "no index has offered this package: check its name, connect this machine to its mirror, or {without_network}"
+    r"from versions: none": (  # all that pip says after the status 403, or if it makes no retries
+        "no index has offered this package: check its name and the login for the index, connect this machine to its "
+        "mirror, or {without_network}"
     ),
     r"Failed to stat|File not found": "mount the mirror's folder on this machine, or {without_network}",
 }

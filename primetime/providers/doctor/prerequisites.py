@@ -62,6 +62,7 @@ TEST = {
     "ffmpeg": "ffmpeg",
     "isql": "unixodbc",
     "strace": "strace",
+    "lsof": "lsof",
     "haproxy": "haproxy",
     "tinyproxy": "tinyproxy-bin",
     "logrotate": "logrotate",

@@ -73,10 +73,14 @@ def test_a_request_whose_sender_has_already_gone_is_refused(port):
         assert port.events.get(timeout=60) == "refused"
 
 
-def test_lsof_names_the_owner_of_the_client_and_not_of_the_server(tmp_path, monkeypatch):
-    listed = "p7\nu501\nf5\nn127.0.0.1:9999->127.0.0.1:50000\np8\nu502\nf3\nn127.0.0.1:50000->127.0.0.1:9999\n"
-    (tmp_path / "lsof").write_text(f"#!/bin/sh\nprintf '{listed}'")
-    (tmp_path / "lsof").chmod(0o755)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    assert own_port._ask_lsof(("127.0.0.1", 50000), ("127.0.0.1", 9999)) == 502
-    assert own_port._ask_lsof(("127.0.0.1", 50001), ("127.0.0.1", 9999)) is None
+@pytest.mark.merge
+@pytest.mark.needs("users", "lsof")
+def test_lsof_names_the_owner_of_the_client_and_not_of_the_server():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        server = listener.getsockname()
+        with subprocess.Popen(["bash", "-c", ASK, str(server[1]), "cat"], user=NOBODY, cwd="/"):
+            connection, client = listener.accept()
+            with connection:
+                assert own_port._ask_lsof(client, server) == NOBODY
+                assert own_port._ask_lsof(("127.0.0.2", client[1]), server) is None
+                connection.recv(100)

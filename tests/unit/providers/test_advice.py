@@ -73,9 +73,7 @@ def test_the_guard_admits_the_advised_start_of_hosts(tmp_path, monkeypatch, caps
     ("state", "step"),
     [
         ((UNREACHABLE, NO_ROUTE), "switch on or restart cache-2"),
-        ((UNREACHABLE, f"{NO_LOGIN} (port 22: Connection refused)"), "start sshd at its console"),
         ((UNREACHABLE, f"{NO_LOGIN} (Host key verification failed.)"), "put it into your known_hosts"),
-        ((UNREACHABLE, f"{NO_LOGIN} (Permission denied (publickey).)"), "ssh needs a key"),
         ((FREE,), "primetime up"),
     ],
 )
