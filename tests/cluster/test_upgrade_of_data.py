@@ -12,7 +12,9 @@ from tests.support.checkouts import RELEASES, build_first_image, checkout
 pytestmark = [pytest.mark.release, pytest.mark.needs("history")]
 
 EVENTS = 5000
-BEFORE_STOP = list(RELEASES)[: list(RELEASES).index(upgrade_stop.VERSION)]
+# The first releases with events, with backups and with today's backups, and the last one before the stop.
+# tests/unit/repo/test_stored_data.py opens the recorded data of the others.
+BEFORE_STOP = ["0.1.0", "0.2.0", "0.3.0", "0.10.0"]
 TOPOLOGY = """\
 name: test-old-data
 provider: nspawn

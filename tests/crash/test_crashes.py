@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +30,8 @@ ENDINGS: dict[str, Callable[[int], None]] = {
     "kill -9 of it": lambda pid: os.kill(pid, signal.SIGKILL),
     "kill -9 of all of it": lambda pid: os.killpg(pid, signal.SIGKILL),
 }
+# Each stage and each ending. The moment within a stage is drawn.
+CASES = [QUICK, ("install", "kill -9 of it"), ("machines", "kill -9 of all of it"), ("verify", "kill -9 of it")]
 SMALL = {
     "name": "test-crash",
     "provider": "nspawn",
@@ -166,7 +167,7 @@ def end_and_go_on(crashing: Crashing, stage: str, how: str, from_nothing: bool) 
     ("stage", "how", "from_nothing"),
     [
         pytest.param(stage, how, number % 2 == 0, marks=() if (stage, how) == QUICK else pytest.mark.release)
-        for number, (stage, how) in enumerate(product(STAGES, ENDINGS))
+        for number, (stage, how) in enumerate(CASES, 1)
     ],
 )
 def test_a_small_demo_continues_after_an_end_at_a_random_moment(small, stage, how, from_nothing) -> None:

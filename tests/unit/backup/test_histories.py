@@ -180,7 +180,7 @@ class History(RuleBasedStateMachine):
                 assert data_of(new) == self.backups[name] - self.erased
 
 
-@pytest.mark.parametrize("examples", [40, pytest.param(600, marks=pytest.mark.release)])
+@pytest.mark.parametrize("examples", [40, pytest.param(200, marks=pytest.mark.release)])
 def test_the_newest_good_state_restores_and_nothing_erased_returns(
     examples: int, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

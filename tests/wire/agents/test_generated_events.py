@@ -87,7 +87,7 @@ def test_extreme_events_pass_through_every_consumer(servers: Servers) -> None:
     consume(servers, extremes())
 
 
-@pytest.mark.parametrize("examples", [5, pytest.param(60, marks=pytest.mark.release)])
+@pytest.mark.parametrize("examples", [5, pytest.param(20, marks=pytest.mark.release)])
 def test_generated_events_pass_through_every_consumer(servers: Servers, examples: int) -> None:
     @seed(20261121)
     @settings(

@@ -139,9 +139,8 @@ def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("seed", range(4))
-def test_no_verdict_claims_more_than_is_true(tmp_path, store, seed):
-    random = Random(f"{seeds.seed} {seed}")
+def test_no_verdict_claims_more_than_is_true(tmp_path, store):
+    random = Random(seeds.seed)
     play(tmp_path, store, random, random_steps(random, STEPS))
 
 

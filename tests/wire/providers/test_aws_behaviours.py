@@ -18,6 +18,7 @@ from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.resources.resource import Resource, Step, owner_tags
 from primetime.topology import parse
+from tests.support import seeds
 from tests.support.aws.behaviours import Behaviours, Rule, behaving, names
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.proxy import Proxy
@@ -138,7 +139,7 @@ def test_down_first_names_stored_data(aws: Proxy) -> None:
     assert "on its root disk" in find_losses(without, bare).stored[0]
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(2, 12))])
+@pytest.mark.parametrize("seed", seeds.fixed_and_new([1], 1))
 def test_with_all_behaviours_and_interruptions_at_random_the_result_matches_the_declaration(
     seed: int,
     aws: Proxy,

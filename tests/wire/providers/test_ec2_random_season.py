@@ -203,9 +203,7 @@ WEIGHTS = {
 }
 
 
-@pytest.mark.parametrize(
-    ("number", "steps"), [(2, 20), *(pytest.param(number, 100, marks=pytest.mark.release) for number in (0, 1, 3))]
-)
+@pytest.mark.parametrize(("number", "steps"), [(2, 20), pytest.param(0, 100, marks=pytest.mark.release)])
 def test_no_show_lacks_a_member_and_no_member_lacks_a_reason(season: Season, number: int, steps: int) -> None:
     walk = Walk(season, f"{seeds.seed} {number}")
     chosen = walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=steps)

@@ -11,6 +11,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.scaling import roll
+from tests.support import seeds
 from tests.support.aws.behaviours import Behaviours, behaving, names
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.proxy import Proxy
@@ -46,7 +47,7 @@ def living(world: SimulatedGroup) -> Callable[[str], None]:
     return progress
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(2, 9))])
+@pytest.mark.parametrize("seed", seeds.fixed_and_new([1], 1))
 def test_up_plan_scale_roll_and_down_reach_the_declared_state(
     seed: int,
     world: SimulatedGroup,

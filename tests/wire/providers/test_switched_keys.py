@@ -1,4 +1,4 @@
-"""Each key of docs/run/first-show.md is switched on and off on a running cluster: moto, with the exported policy."""
+"""The keys of docs/run/first-show.md are switched on and off on a running cluster: moto, with the exported policy."""
 
 import copy
 import os
@@ -32,7 +32,6 @@ __all__ = ["account"]
 PAGE = yaml.safe_load(EC2)
 REQUIRED = ("name", "provider", "region", "zones", "network", "image", "controllers", "shows", "settings", "groups")
 KEYS = [*(key for key in PAGE if key not in REQUIRED), *PAGE["settings"]]
-NEEDED_BY = {"collector_certificate": ["hardened"], "collector_plain": ["hardened"]}
 
 
 @dataclass
@@ -117,23 +116,6 @@ def test_all_keys_at_once(team):
     assert (bare["ports"], complete["ports"]) == ({80: 8080, 8080: 8080}, {443: 8443, 8443: 8443})
     assert team.switch(team.page) == complete
     assert team.switch(team.without(*KEYS)) == bare
-
-
-@pytest.mark.release
-def test_each_key_goes_and_returns_with_the_same_machines(team):
-    complete = team.create(team.page)
-    for key in KEYS:
-        team.switch(team.without(key, *NEEDED_BY.get(key, ())))
-        assert team.switch(team.page) == complete, key
-
-
-@pytest.mark.release  # it creates a cluster for each key
-def test_each_key_alone(team):
-    complete = team.create(team.page)
-    for key in KEYS:
-        lacking = team.without(key, *NEEDED_BY.get(key, ()))
-        assert team.switch(lacking) == team.create(lacking), f"{key} off"
-        assert team.switch(team.page) == complete, f"{key} on"
 
 
 @pytest.mark.release

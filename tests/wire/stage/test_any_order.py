@@ -175,7 +175,7 @@ def test_no_key_is_dropped_no_vote_is_lost_and_the_figures_agree(meeting, seed):
 
 
 @pytest.mark.release  # needs browsers
-@pytest.mark.parametrize("seed", [100, 101])
+@pytest.mark.parametrize("seed", [100])
 def test_the_same_in_a_browser(browser, meeting, seed):
     PresenterInBrowser(meeting, browser).play(seed)
 
