@@ -38,7 +38,9 @@ export class Ballot {
     const replaced = this.votes(poll).filter((vote) => vote.place === place)
     const atMs = Math.max(Date.now(), ...this.votes(poll).map((vote) => vote.atMs + 1)), id = newId(atMs)
     posMs = Math.max(Math.round(posMs), ...replaced.map((vote) => vote.posMs))
-    const data = { poll: name, choice, ...(taken.length > 1 && { place }) }
+    // A vote that waits must not count in a later round. A final answer may be old, since followPoll ends with it.
+    const round = poll.round && !poll.final && { poll_round: poll.round }
+    const data = { poll: name, choice, ...(taken.length > 1 && { place }), ...round }
     // The event goes first, because a full storage may have room for only one of them.
     const saving = this.client.save({ id, show, pos_ms: posMs, user, type: "vote", data })
     records.add({ id, show, poll: name, user, place, choice: `${choice}`, posMs, atMs, round: poll.round ?? 1, openedMs: openingOf(poll) })

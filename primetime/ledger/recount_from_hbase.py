@@ -12,7 +12,7 @@ from primetime.core.event import DIGEST_LENGTH, SALTS, digest, rows_of_show
 from primetime.core.poll_spec import place_of
 from primetime.ledger.uncounted_events import UndecidedEvents
 from primetime.ledger.vote_store import Ballots
-from primetime.storage.classify import Rejected, kind, select, stated_place
+from primetime.storage.classify import Rejected, kind, select, stated_place, stated_round
 from primetime.storage.counts.encoding import places_in, vote_of
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Windows
@@ -100,4 +100,4 @@ def is_void(show: str, event: bytes, receipts_ms: Sequence[int], windows: Window
         return False
     place = place_of(stated_place(selected), window.votes_per_viewer)
     is_taken = place and choice in window.choices and any(map(window.includes, receipts_ms))
-    return not is_taken
+    return not is_taken or window.is_earlier_round(stated_round(selected))

@@ -79,6 +79,7 @@ class Data(msgspec.Struct, gc=False):
     poll: Annotated[str, msgspec.Meta(max_length=MAX_POLL)] | int | _Other = None
     choice: Annotated[str, msgspec.Meta(max_length=MAX_CHOICE)] | int | _Other = None
     place: Any = None
+    poll_round: Any = None
 
 
 class CountFields(RowFields, gc=False):
@@ -214,6 +215,12 @@ def stated_place(fields: dict[str, Any]) -> object:
     """Return `data.place` of a vote as it was sent, or None."""
     data = fields.get("data")
     return data.get("place") if type(data) is dict else None
+
+
+def stated_round(fields: dict[str, Any]) -> object:
+    """Return `data.poll_round` of a vote as it was sent, or None."""
+    data = fields.get("data")
+    return data.get("poll_round") if type(data) is dict else None
 
 
 def _parse_leniently(event: bytes) -> Any:

@@ -213,6 +213,9 @@ class Client:
                 data: dict[str, Any] = {"poll": vote.poll, "choice": vote.choice}
                 if poll.get("votes_per_viewer", 1) > 1:
                     data["place"] = vote.place
+                # A vote that waits must not count in a later round. A final answer may be old: follow_poll ends there.
+                if poll.get("round") and not poll.get("final"):
+                    data["poll_round"] = poll["round"]
                 event = {"id": vote.id, "show": vote.show, "pos_ms": vote.pos_ms, "user": user, "type": "vote"}
                 encoded = _encoded({**event, "data": data})
                 self._outbox.add_vote(vote, encoded)

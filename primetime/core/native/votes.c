@@ -11,9 +11,9 @@ void digests(u64 count, const u8 *texts, const u64 *lengths, u8 *out); /* of loo
 enum { PARTITIONS = 1024, KEY_MASK = (1 << 30) - 1 }; /* as in usual_votes.py */
 enum { RECEIPT_BYTES = 43 };                          /* without its three texts */
 enum { MAX_USER = 255, MAX_NAME = 64, MAX_DIGITS = 9, ID_LENGTH = 26 };
-enum { ID, POS_MS, USER, TYPE, DATA, POLL, CHOICE, PLACE, FIELDS };
+enum { ID, POS_MS, USER, TYPE, DATA, POLL, CHOICE, PLACE, ROUND, FIELDS };
 enum { ABSENT, STRING, NUMBER, OBJECT };
-static const char KEYS[FIELDS][8] = {"id", "pos_ms", "user", "type", "data", "poll", "choice", "place"};
+static const char KEYS[FIELDS][12] = {"id", "pos_ms", "user", "type", "data", "poll", "choice", "place", "poll_round"};
 
 typedef struct {
     const u8 *text;
@@ -21,7 +21,7 @@ typedef struct {
 } Value;
 
 typedef struct {
-    u64 salt, opened_ms, closed_ms, places, choices;
+    u64 salt, opened_ms, closed_ms, places, choices, first_round, previous_ms;
     char names[][MAX_NAME + 1]; /* of the poll, then of its choices */
 } Poll;
 
@@ -73,13 +73,15 @@ static const u8 *read_object(const u8 *p, Value *fields, int first, int end) {
 }
 
 /* Returns the end of the line if it is a usual vote. */
-static const u8 *read_vote(const u8 *p, const Poll *poll, Vote *vote) {
+static const u8 *read_vote(const u8 *p, const Poll *poll, u64 at_ms, Vote *vote) {
     Value fields[FIELDS], *id = fields + ID, *user = fields + USER, *choice = fields + CHOICE;
     CLEAR(fields, sizeof fields);
     if (!(p = read_object(p, fields, ID, POLL)) || *p != '\n') return 0;
     if (!equals(fields + TYPE, "vote") || !equals(fields + POLL, poll->names[0])) return 0;
     if (!is_ascii_string(id) || id->size != ID_LENGTH || !is_ascii_string(user) || user->size > MAX_USER) return 0;
     if (fields[POS_MS].kind != NUMBER || fields[POS_MS].size > MAX_DIGITS || fields[PLACE].kind == STRING) return 0;
+    int is_of_earlier_round = fields[ROUND].number && fields[ROUND].number < poll->first_round;
+    if (is_of_earlier_round && poll->previous_ms <= at_ms && at_ms < poll->closed_ms) return 0;
     u64 place = poll->places > 1 && fields[PLACE].kind ? fields[PLACE].number : 1, number = poll->choices;
     while (number && !equals(choice, poll->names[number])) number--;
     *vote = (Vote){id->text, user->text, choice->text, user->size, choice->size, fields[POS_MS].number, place, 0};
@@ -122,7 +124,7 @@ u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, const u64 *stored, 
     u8 *to = out;
     for (u64 n = 0; n < count; n++, lines++) {
         Vote *vote = votes + usual;
-        const u8 *end = read_vote(lines, poll, vote);
+        const u8 *end = read_vote(lines, poll, times[n], vote);
         if (end) {
             to = put(put(put(to, lines, end - lines), (const u8 *)&poll->salt, 8), vote->user, vote->user_size);
             lengths[2 * usual] = end - lines, lengths[2 * usual + 1] = 8 + vote->user_size;
@@ -227,6 +229,19 @@ static void order_receipts(u64 count, Item *items, Item **receipts, Item **room)
     }
     for (u64 bucket = 0, start = 0; bucket < BUCKETS; start = ends[bucket++])
         sort_descending(ends[bucket] - start, receipts + start, room);
+}
+
+/* As `_date_back` of ballots.py. */
+static void date_back(u64 count, Item **receipts, u64 opened_ms) {
+    for (u64 start = 0, end = 0; start < count; start = end) {
+        u64 first_ms = opened_ms;
+        for (; end < count && (end == start || !compare(receipts[end], receipts[start], R_KEY, R_ID)); end++)
+            if (receipts[end][R_AT_MS].number < first_ms) first_ms = receipts[end][R_AT_MS].number;
+        for (u64 n = start; n < end && first_ms < opened_ms; n++) {
+            receipts[n][R_IN_TIME].number = 0;
+            receipts[n][R_AT_MS].number = first_ms;
+        }
+    }
 }
 
 static u8 *put_number(u8 *to, u64 number) {
@@ -334,6 +349,7 @@ u64 count_receipts(u64 count, const u8 *p, const Poll *poll, const u64 *as_table
             if (!(p = unpack(p, room + n * R_FIELDS + field))) return -1;
     }
     order_receipts(count, room, receipts, receipts + count);
+    if (poll->previous_ms) date_back(count, receipts, poll->opened_ms);
     u8 *to = out;
     Date date = {0, 1970, 1, 1};
     for (u64 n = 0, recency = 0, has_voted = 0, *unverified = 0; n < count; n++) {

@@ -14,7 +14,17 @@ from primetime.shows.polls.ballots import FaultyVote, IsOpen, Part, Receipt, Sam
 from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.encoding import Period
 from primetime.storage.polls import erased_votes
-from primetime.storage.polls.records import INVALID, MALFORMED, MISNAMED, NEVER_MS, STRAY, FaultyVotes, Poll, Tally
+from primetime.storage.polls.records import (
+    EARLY,
+    INVALID,
+    MALFORMED,
+    MISNAMED,
+    NEVER_MS,
+    STRAY,
+    FaultyVotes,
+    Poll,
+    Tally,
+)
 from primetime.storage.tables import ledger
 
 HEADER = "voter,recency,choice,received_ms,verified"
@@ -132,7 +142,7 @@ class Count:
         for part in scan.parts(hbase, periods, other_shows):
             if part.faulty:
                 faults.update(fault for *_, fault, _ in part.faulty)
-                _weigh(part.faulty, part.receipts(), self.faulty)
+                _weigh(_mistakes(part), part.receipts(), self.faulty)
             compiled = judge.add_compiled(scan, part)
             rows = self._format(judge.add(part.receipts())) if compiled is None else compiled
             digest.update(rows)
@@ -142,7 +152,7 @@ class Count:
         self.pieces = [bytes(packed[at : at + PIECE_BYTES]) for at in range(0, len(packed), PIECE_BYTES)]
         erased = count_erased(poll, read_erased(hbase, poll), self.identities)  # last: a vote is noted, then deleted
         self.tally.erased = erased["erased"]
-        self.tally.early += erased["early"]
+        self.tally.early += erased["early"] + faults[EARLY]
         self.tally.late += erased["late"]
         if is_open:
             self.tally.misnamed = faults[MISNAMED]
@@ -203,12 +213,17 @@ def sample_faulty(hbase: Hbase, poll: Poll, is_open: IsOpen, sample: Sample) -> 
     for part in scan.parts(hbase, [poll.window[:2]], other_broadcasts(hbase, poll)):
         receipts = part.receipts()
         votes.update(choice for _, _, choice in _counted_votes(receipts).values())
-        _weigh(part.faulty, receipts, faulty)
+        _weigh(_mistakes(part), receipts, faulty)
 
     def project(numbers: dict[str, int]) -> dict[str, int]:
         return {choice: round(number / scan.share) for choice, number in numbers.items()}
 
     return Tally(project(votes)), FaultyVotes(project(faulty.gains), project(faulty.losses)), scan.share < 1
+
+
+def _mistakes(part: Part) -> list[FaultyVote]:
+    """The faulty votes, without those of earlier rounds."""
+    return [vote for vote in part.faulty if vote[6] != EARLY]
 
 
 def _counted_votes(receipts: Sequence[Receipt]) -> dict[tuple[str, int], tuple[int, str, str]]:

@@ -64,14 +64,19 @@ class Stores:
     def poll(self, name: str, declared: PollSpec) -> Poll:
         return parse_polls(self.records).get((self.show, name)) or Poll(self.show, name, declared)
 
-    def open_polls(self, counted: Poll) -> Callable[[str, int], bool]:
-        """A test whether a poll took votes at a time. For a poll without any mark, `runs_beside` decides."""
+    def open_polls(self, counted: Poll) -> Callable[[str, object, int], bool]:
+        """A test whether a vote for a poll and a choice at a time belongs to that poll, and so not to `counted`.
+
+        It does while that poll is open, and afterwards if it is valid there: viewers with a delayed picture vote late.
+        For a poll without any mark, `runs_beside` decides.
+        """
         windows = {poll.name: [each.window for each in poll.rounds] for poll in parse_polls(self.records).values()}
         runs_beside = lru_cache(1024)(partial(self._runs_beside, counted))
 
-        def is_open(name: str, at_ms: int) -> bool:
-            for opened_ms, closed_ms, _, _ in windows.get(name, ()):
-                if opened_ms <= at_ms < closed_ms:
+        def is_open(name: str, choice: object, at_ms: int) -> bool:
+            for window in windows.get(name, ()):
+                is_late_vote = 0 < window.opened_ms <= at_ms and choice in window.choices
+                if is_late_vote or window.includes(at_ms):
                     return True
             return name not in windows and runs_beside(name)
 

@@ -29,9 +29,9 @@ class UsualVotes:
         self._choices = list(window.choices)
         names = [name.encode(errors="surrogatepass") for name in (poll.name, *self._choices)]
         self._is_compiled = bool(loops.library()) and all(len(name) < _NAME_BYTES and 0 not in name for name in names)
-        numbers = array(
-            "Q", [max(0, window.opened_ms), max(0, window.closed_ms), window.votes_per_viewer, len(window.choices)]
-        )
+        times = max(0, window.opened_ms), max(0, window.closed_ms)
+        rounds = window.first_round, window.previous_ms
+        numbers = array("Q", [*times, window.votes_per_viewer, len(window.choices), *rounds])
         self._poll = b"".join([self._salt, numbers.tobytes(), *(name.ljust(_NAME_BYTES, b"\0") for name in names)])
 
     def voter_key(self, user: str) -> int:

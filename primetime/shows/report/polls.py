@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from primetime.shows.polls.completeness import periods_with_votes
 from primetime.shows.polls.counting import Count
 from primetime.shows.polls.stores import HBASE, Stores
 from primetime.shows.vote_results import Result, spec_of
@@ -45,5 +46,7 @@ def settle(
 def votes_in_window(hbase: Hbase, poll: Poll) -> dict[str, int]:
     """The choices that have votes so far."""
     periods = [poll.window[:2]] if poll.window.opened_ms < poll.window.closed_ms else []
+    if poll.earlier:  # a repeated vote is known by its first receipt
+        periods = list(periods_with_votes(hbase, poll))
     tally = Count(hbase, poll, periods, only_votes=True).tally
     return {choice: votes for choice, votes in tally.votes.items() if votes}

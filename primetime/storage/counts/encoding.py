@@ -27,6 +27,7 @@ from primetime.storage.classify import (
     select,
     short,
     stated_place,
+    stated_round,
 )
 from primetime.storage.counts import past
 from primetime.storage.polls.records import Windows
@@ -60,6 +61,10 @@ class Polls(dict[tuple[str, str, int], dict[str, str]]):
         for (show, poll, _), votes in self.items():
             outcomes[show, poll, vote_outcomes.COUNTED] += len(votes)
         return outcomes
+
+    def is_earlier_round(self, show: str, poll: str, poll_round: object) -> bool:
+        window = self.windows.get((show, poll))
+        return window is not None and window.is_earlier_round(poll_round)
 
     def valid_choices(self, show: str, poll: str) -> frozenset[str] | None:
         """Return the choices that count at this time. None means any: the poll was neither opened nor closed."""
@@ -198,7 +203,8 @@ def _digest_events(events: list[bytes], fields: _Fields, polls: Polls) -> tuple[
             numbers.append(fields[show, selected["pos_ms"] // 1000, type_])
             vote = vote_of(selected, event) if type_ == "vote" else None
             if vote:
-                _add_vote(polls, show, *vote, stated_place(selected))
+                if not polls.is_earlier_round(show, vote[0], stated_round(selected)):
+                    _add_vote(polls, show, *vote, stated_place(selected))
                 continue
             poll, choice = poll_and_choice(selected, event)
             if choice is not None or type_ == "vote":
@@ -212,6 +218,7 @@ def _add_votes(polls: Polls, events: list[CountFields], lines: list[bytes]) -> N
     votes: dict[str, str] = {}
     valid_choices: frozenset[str] | None = None
     places = 1
+    is_later_round = False
     has_polls = bool(polls.windows)
     for event, line in zip(events, lines, strict=True):
         data = event.data
@@ -231,6 +238,9 @@ def _add_votes(polls: Polls, events: list[CountFields], lines: list[bytes]) -> N
             votes = polls.setdefault((show, poll, 1), {})
             valid_choices = polls.valid_choices(show, poll)
             places = places_in(polls.windows, show, poll)
+            is_later_round = polls.is_earlier_round(show, poll, 1)
+        if is_later_round and polls.is_earlier_round(show, poll, data.poll_round):
+            continue
         if valid_choices is not None and choice not in valid_choices:
             polls.faults[show, poll, "choice"] += 1
             continue
@@ -250,10 +260,10 @@ def _add_unusual_vote(polls: Polls, event: CountFields, data: Data, line: bytes)
     """Add a vote whose poll or choice is no string. A number counts as it is written, so the line is parsed again."""
     selected = select(line)
     vote = None if isinstance(selected, Rejected) else vote_of(selected, line)
-    if vote:
-        _add_vote(polls, event.show, *vote, data.place)
-    else:
+    if not vote:
         polls.add_malformed(event.show, event.type, data.poll)
+    elif not polls.is_earlier_round(event.show, vote[0], data.poll_round):
+        _add_vote(polls, event.show, *vote, data.place)
 
 
 def vote_of(event: dict[str, Any], line: bytes) -> tuple[str, str, Ballot] | None:

@@ -26,27 +26,38 @@ REVOKED = "revoked"
 REVISION = "revision"
 
 # Kinds of faulty votes.
+EARLY = "early"  # only a vote that names an earlier round is handled like them
 INVALID = "invalid"
 MISNAMED = "misnamed"
 STRAY = "stray"
 MALFORMED = "malformed"
 
-KINDS = ("early", "late", "replaced", "unverified", INVALID, "erased", MISNAMED, STRAY, MALFORMED)  # of uncounted votes
+KINDS = (EARLY, "late", "replaced", "unverified", INVALID, "erased", MISNAMED, STRAY, MALFORMED)  # of uncounted votes
 AUTHENTICATING = frozenset({"marked", "required"})  # values of `collector_tokens`
 
 Records = dict[str, str]  # `show:poll:name` → JSON
 
 
 class Window(NamedTuple):
-    """The times of receipt and the choices of valid votes. `closed_ms` is the first millisecond that is too late."""
+    """The times of receipt and the choices of valid votes. `closed_ms` is the first millisecond that is too late.
+
+    A vote that names a round before `first_round` does not count. `previous_ms` is when the round before has ended,
+    and 0 in the first one.
+    """
 
     opened_ms: int
     closed_ms: int
     choices: frozenset[str]
     votes_per_viewer: int = 1
+    first_round: int = 1
+    previous_ms: int = 0
 
     def includes(self, received_ms: int) -> bool:
         return self.opened_ms <= received_ms < self.closed_ms
+
+    def is_earlier_round(self, poll_round: object) -> bool:
+        """Whether a vote with this `data.poll_round` was cast in an earlier round. The field is optional."""
+        return type(poll_round) is int and 0 < poll_round < self.first_round
 
 
 Windows = Mapping[tuple[str, str], Window]  # by show and poll
@@ -238,7 +249,19 @@ class Poll:
     @property
     def window(self) -> Window:
         spec = self.spec
-        return Window(self.opened_ms or 0, self.closed_ms or NEVER_MS, frozenset(spec.choices), spec.votes_per_viewer)
+        opened_ms = self.opened_ms or 0
+        times = opened_ms, self.closed_ms or NEVER_MS
+        ends_ms = [min(earlier.closed_ms or opened_ms, opened_ms) for earlier in self.earlier]
+        rounds = self._first_round(), max(ends_ms, default=0)
+        return Window(*times, frozenset(spec.choices), spec.votes_per_viewer, *rounds)
+
+    def _first_round(self) -> int:
+        """An opening that is set into the time of an earlier round takes over the votes that phones cast there."""
+        for earlier in self.earlier:
+            closed = earlier.closed
+            if self.opened_ms and closed and self.opened_ms < max(closed.at_ms, closed.given_ms):
+                return earlier.round
+        return self.round
 
     def state(self, now_ms: int) -> str:
         if self.result:

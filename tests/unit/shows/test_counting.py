@@ -58,7 +58,7 @@ def numbers(count):
     return nonzero(count.tally.votes | count.tally.uncounted)
 
 
-def is_semi(name, _):
+def is_semi(name, *_):
     return name in ("semi", "final")
 
 

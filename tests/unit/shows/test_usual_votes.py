@@ -22,6 +22,8 @@ from tests.support.shipping import SHOW, MemoryHbase, event
 USERS = ("ann", "bob", "Zoë", "", None, 7, "u" * 255, "u" * 256, "u" * 257, 'a"b')
 CHOICES = ("a", "b", "a", 1989, "1989", 1.5, "", "ab", 'x,"y"', None)
 PLACES = (1, 2, 3, 0, 4, "2", 2.0, None, 2**64 + 1)
+TIMES_MS = (OPENED_MS - 501, OPENED_MS - 1, OPENED_MS, CLOSED_MS - 1, CLOSED_MS)
+ROUNDS = (1, 1, 2, 3, 0, -1, "1", 1.0, True, None, 2**64 + 1)
 INSERTS = (b"", b'"', b"\\", b"0", b" ", b"{", b"}", b",", b"\0", b"\xff", b'"user":"cyd",', b'"data":{"poll":"x"},')
 
 
@@ -33,13 +35,16 @@ def library():
         pytest.skip("the library is not built for this machine")
 
 
-def poll_with(places):
+def poll_with(places, number=1):
     spec = replace(SPEC, votes_per_viewer=places)
-    return Poll(SHOW, "final", spec, Mark(OPENED_MS, spec), Mark(CLOSED_MS, spec))
+    first = Poll(SHOW, "final", spec, Mark(OPENED_MS - 900, spec), Mark(OPENED_MS - 500, spec))
+    earlier = (first,) * (number - 1)
+    return Poll(SHOW, "final", spec, Mark(OPENED_MS, spec), Mark(CLOSED_MS, spec), round=number, earlier=earlier)
 
 
 def random_vote(chance):
     place = {"place": chance.choice(PLACES)} if chance.random() < 0.5 else {}
+    place |= {"poll_round": chance.choice(ROUNDS)} if chance.random() < 0.5 else {}
     user = chance.choice([chance.choice(USERS), f"viewer-{chance.randrange(60)}"])
     fields = json.loads(ballot(user, chance.choice(CHOICES), chance.randrange(3) * 43_200_000, **place))
     if chance.random() < 0.1:
@@ -52,17 +57,17 @@ def random_vote(chance):
     )
 
 
-@pytest.mark.parametrize("places", [1, 3])
-def test_both_languages_count_alike_with_or_without_the_servers_filter(monkeypatch, places):
+@pytest.mark.parametrize(("places", "number"), [(1, 1), (3, 1), (1, 2)])
+def test_both_languages_count_alike_with_or_without_the_servers_filter(monkeypatch, places, number):
     def read(**options):
-        parts = list(Scan(poll_with(places), lambda *_: False, **options).parts(hbase, ALL_TIME))
+        parts = list(Scan(poll_with(places, number), lambda *_: False, **options).parts(hbase, ALL_TIME))
         receipts = [receipt for part in parts for receipt in part.receipts()]
         assert len({receipt[:2] for receipt in receipts}) == len({receipt[1] for receipt in receipts})  # one key each
         faulty = [vote for part in parts for vote in part.faulty]
         return sorted(receipt[1:] for receipt in receipts), sorted(faulty)
 
     def count():
-        result = Count(hbase, poll_with(places), is_open=lambda *_: False)
+        result = Count(hbase, poll_with(places, number), is_open=lambda *_: False)
         return result.tally, result.unverified_voters, result.faulty, result.sha256, len(result.identities)
 
     monkeypatch.setattr("secrets.token_bytes", bytes)  # the same order of voters
@@ -71,7 +76,7 @@ def test_both_languages_count_alike_with_or_without_the_servers_filter(monkeypat
         if isinstance(select(line), Rejected):  # no shipper stores it
             continue
         name = chance.choice([digest(line), unverified(digest(line))])
-        times_ms = chance.sample([OPENED_MS - 1, OPENED_MS, CLOSED_MS - 1, CLOSED_MS], chance.choice([1, 2]))
+        times_ms = chance.sample(TIMES_MS, chance.choice([1, 2]))
         hbase.put("events", {row_prefix(chance.randrange(3), SHOW.encode()): [(name, line, ms) for ms in times_ms]})
     compiled, filtered = read(), read(only_votes=True)
     counted = count()

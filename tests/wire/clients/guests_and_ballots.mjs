@@ -140,6 +140,12 @@ test("a later vote outranks the earlier one after a reload, a rewind and a chang
   assert.deepEqual([second.pos_ms, second.id > first.id, second.data, kept.size], [9000, true, { poll: "final", choice: "a" }, 1])
 })
 
+test("a vote names its round, unless the answer is final and so may be old", async (context) => {
+  const { open, verified } = site(context), ballot = new Ballot(open("ann"), "ann")
+  for (const change of [{ round: 1 }, { round: 2 }, { round: 2, final: true }]) await ballot.vote({ ...POLL, ...change }, "a")
+  assert.deepEqual(verified.map(({ data }) => data.poll_round), [1, 2, undefined])
+})
+
 test("after a corrected opening, unused places come first", async (context) => {
   const { open, verified } = site(context), ballot = new Ballot(open("ann"), "ann")
   for (const opened_ms of [1000, 1000, 2000, 2000]) await ballot.vote({ ...POLL, opened_ms }, "a")

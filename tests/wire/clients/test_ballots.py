@@ -71,6 +71,13 @@ def test_places_survive_a_restart_and_a_new_opening_frees_them(server, start):
     assert counted(server) == {1: "a", 2: "a", 3: "7"}
 
 
+def test_a_vote_names_its_round_unless_the_answer_is_final_and_so_may_be_old(server, start):
+    with start() as client:
+        for change in ({"round": 1}, {"round": 2}, {"round": 2, "final": True}):
+            client.vote(POLL | change, "ann", "a").result(60)
+    assert [json.loads(vote)["data"].get("poll_round") for vote in server.stored()] == [1, 2, None]
+
+
 def test_after_a_corrected_opening_unused_places_come_first(server, start):
     with start() as client:
         for choice, opened_ms in zip("abcd", (1000, 1000, 2000, 2000), strict=True):

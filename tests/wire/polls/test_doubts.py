@@ -167,7 +167,7 @@ def test_a_large_poll_s_closing_projects_from_a_sample(studio, monkeypatch):
     assert 150 < int(re.search(r"winner \(about (\d+) for b", studio.poll("close").text)[1]) < 600
 
 
-def test_a_vote_for_another_poll_is_stray_only_if_that_one_is_not_open(studio):
+def test_a_vote_for_another_poll_is_stray_only_before_its_opening_or_with_a_choice_that_it_lacks(studio):
     vote(studio, "b", range(1), poll="semi")
     assert studio.poll("result").data["stray"] == 0  # this operator opens no polls
     studio.poll("open")
@@ -176,8 +176,9 @@ def test_a_vote_for_another_poll_is_stray_only_if_that_one_is_not_open(studio):
     studio.poll("open", name="semi")
     vote(studio, "b", range(2), poll="semi")
     studio.poll("close", name="semi")
-    vote(studio, "b", range(4), poll="semi")
-    assert studio.poll("result").data["stray"] == 5
+    vote(studio, "b", range(4), poll="semi")  # late votes of that poll
+    vote(studio, "c", range(8), poll="semi")
+    assert [studio.poll("result").data["stray"], studio.poll("result", name="semi").data["late"]] == [9, 4]
 
 
 def test_votes_for_the_poll_of_a_rehearsal_are_stray_only_in_a_real_broadcast(studio, monkeypatch):

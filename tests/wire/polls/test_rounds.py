@@ -1,0 +1,60 @@
+"""A vote counts in at most one round, the one in which it was cast."""
+
+import csv
+import io
+
+import pytest
+
+from primetime.ledger.recount_from_hbase import is_void
+from primetime.shows.polls.times import utc
+from primetime.storage.polls import in_hbase
+from primetime.storage.polls.records import parse_windows
+from tests.support.poll_studio import Studio, instant
+from tests.support.polls import ballot, nonzero, recount
+
+
+@pytest.fixture
+def studio(tmp_path, server, monkeypatch):
+    with Studio(tmp_path, server, monkeypatch, "marked") as studio:
+        yield studio
+
+
+def send(studio, *votes, token_s=3600):
+    instant()
+    studio.send(votes, token_s=token_s)
+    studio.ship()
+    instant()
+
+
+def test_a_vote_that_waits_or_is_repeated_does_not_count_in_the_next_round(studio, tmp_path):
+    repeated, waiting = (ballot(user, "a", show=studio.show, poll_round=1) for user in ("ann", "bob"))
+    of_old_client, once_unverified = (ballot(user, "a", show=studio.show) for user in ("cyd", "dan"))
+    studio.poll("open")
+    send(studio, repeated, of_old_client)
+    send(studio, once_unverified, token_s=-5)
+    studio.poll("close")
+    assert studio.poll("result").data["votes"] == {"a": 2, "b": 0}
+
+    studio.poll("open", "--again")
+    send(studio, repeated, waiting, ballot("eve", "b", show=studio.show, poll_round=2))
+    assert studio.live() == {"b": 1}
+    windows = parse_windows(in_hbase.read(studio.hbase))
+    assert is_void(studio.show, waiting, [instant()], windows, None)  # so `ledger reconcile` leaves it out too
+    send(studio, of_old_client, once_unverified, ballot("fay", "b", show=studio.show))
+    studio.poll("close")
+    done = studio.poll("result", "--output", tmp_path / "notary")
+    assert (done.code, done.data["early"]) == (0, 5)  # with the unverified copy
+    assert nonzero(done.data["votes"]) == recount(tmp_path / "notary") == {"b": 2}
+    table = studio.run("events", studio.show, "--csv", "--poll", "final").out.removeprefix("\ufeff")
+    reasons = sorted((row["reason"], row["viewer"]) for row in csv.DictReader(io.StringIO(table)))
+    assert reasons == [("", "eve"), ("", "fay"), *(("early", user) for user in ("ann", "bob", "cyd", "dan", "dan"))]
+
+
+def test_an_opening_that_is_set_back_takes_over_the_votes_of_the_round_before(studio):
+    opened_ms = studio.poll("open").data["opened_ms"]
+    send(studio, ballot("ann", "a", show=studio.show, poll_round=1))
+    studio.poll("close")
+    studio.poll("open", "--again")
+    studio.poll("open", "--at", utc(opened_ms))
+    studio.poll("close")
+    assert nonzero(studio.poll("result").data["votes"]) == studio.live() == {"a": 1}
