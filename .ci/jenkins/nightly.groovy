@@ -1,4 +1,4 @@
-// Every night: each role on each distribution that is proved, then the test files whose last pass is oldest.
+// Every night: each role on each distribution that is proved, then all tests.
 timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
     node('primetime') {
         timestamps {
@@ -10,7 +10,8 @@ timeout(time: 20, unit: 'HOURS') {  // with the wait for an agent
                     }
                 }
                 stage('all') {
-                    timeout(time: 6, unit: 'HOURS') {
+                    timeout(time: 18, unit: 'HOURS') {
+                        sh '.ci/run'
                         sh '.ci/run --release --junit reports'
                     }
                 }

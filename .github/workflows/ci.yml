@@ -77,7 +77,7 @@ jobs:
     needs: checks
     runs-on: [self-hosted, debian]
     if: github.ref_type == 'tag'
-    timeout-minutes: 180
+    timeout-minutes: 1200
     steps:
       - uses: actions/checkout@v7
         with:

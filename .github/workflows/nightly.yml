@@ -1,4 +1,4 @@
-# Every night: the test files whose last pass on this runner is oldest, with their extended tests and new random cases.
+# Every night: all tests, with new random cases.
 name: nightly
 on:
   schedule:
@@ -14,11 +14,12 @@ jobs:
   all:
     # root on a Debian machine: the suite makes hosts of its own, in namespaces
     runs-on: [self-hosted, debian]
-    timeout-minutes: 360
+    timeout-minutes: 1200
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0  # the tests of upgrades check out earlier revisions
+      - run: .ci/run
       - run: .ci/run --release --junit reports
       - uses: actions/upload-artifact@v7
         if: always()

@@ -339,7 +339,6 @@ def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> Non
 
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
     team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
-    is_revoked = not can_log_in(team.first, STOPPED)  # by a step outside the gate
     [purge] = own_commands(SERVERS, "racks --purge")
     assert "has protect_data" in team.second.run(purge, code=1)
     with editing(team.second) as topology:
@@ -349,8 +348,8 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
     for node in REMAINING:
         differences = team.centre.state(ADDRESSES[node]) ^ team.bare[node]
         assert [line for line in differences if not PACKAGE_USER.search(line)] == [], node
-    assert hosts_that_admit(team.first) == ([] if is_revoked else REMAINING)  # the image has this key
-    assert hosts_that_admit(team.second) == (REMAINING if is_revoked else [])  # an added key stays if it is the last
+    assert hosts_that_admit(team.first) == []
+    assert hosts_that_admit(team.second) == REMAINING  # an added key stays if it is the last
 
 
 def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:

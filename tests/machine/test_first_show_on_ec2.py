@@ -2,7 +2,7 @@
 
 The tests type the commands of that page and of docs/hosts/ec2.md, with exactly the exported policy, and depend on their
 order. Instead of waiting, they start the timers' jobs. At the end, the show is moved and overruns, and the cluster
-parks and wakes. The gate runs only the steps with its mark, so those must not depend on the others.
+parks and wakes.
 """
 
 import json
@@ -285,7 +285,8 @@ def test_down_needs_the_protection_lifted_and_leaves_only_the_backups(team: Team
     assert "protect_data" in team.first.run(down, code=1)
     team.first.run("primetime up --yes")
     team.aws.wait_for_guards()
-    assert "0 resources left, 0.00/h" in team.first.run(f"{down} --purge")  # of the secrets that the team has set
+    output = team.first.run(f"{down} --purge")  # of the secrets that the team has set
+    assert "destroys disk vol-" in output and "0 resources left, 0.00/h" in output
     wait_for(lambda: not team.aws.hosts, "all hosts have ended", CLUSTER_S)
     team.first.run("primetime backup check")
     assert team.aws.authority.refused == []

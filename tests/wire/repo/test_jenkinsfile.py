@@ -93,6 +93,7 @@ def test_every_night_each_role_is_validated_and_the_slow_tests_run(library: Path
     assert (found["failed"], names(found)[-1]) == (None, "junit")
     assert shells(found) == [
         "bin/primetime validate --on bookworm,trixie --junit reports/validate.xml",
+        ".ci/run",
         ".ci/run --release --junit reports",
     ]
 
