@@ -120,6 +120,8 @@ def _as_json(topology: Topology, converged: Converged, *, dry: bool) -> dict[str
     result["undeclared"] = converged.undeclared
     if converged.lacks_commit:
         result["lacks_commit"] = converged.lacks_commit
+    if converged.dropped_edits:
+        result["dropped_edits"] = list(converged.dropped_edits)
     result["left"] = list(report.left)
     if report.kept:
         result["kept"] = list(report.kept)

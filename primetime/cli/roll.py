@@ -10,6 +10,7 @@ from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.providers.base import provider_for
 from primetime.topology import Topology, load
+from primetime.workflows.changing import to_apply
 from primetime.workflows.roll import preview, roll
 
 
@@ -36,8 +37,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError("roll changes hosts one at a time", hint="review it with --dry-run, then add --yes")
     if provider_for(topology).replaces_members(arguments.group):
         return _replace(topology, arguments, console)
+    if not arguments.back:
+        topology = to_apply(topology, overrides_of(arguments))
     if arguments.dry:
-        return _preview(topology, arguments, console)
+        return _preview(topology, arguments, console) or _exit_code(topology)
     done = roll(
         topology,
         arguments.group,
@@ -49,7 +52,11 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     rolled = f"{plural(len(done), 'host')} rolled{' back' if arguments.back else ''}: {', '.join(done)}"
     console.print(f"{topology.name}: {rolled if done else 'no changes'}")
     console.result({"topology": topology.name, "rolled": done})
-    return 0
+    return _exit_code(topology)
+
+
+def _exit_code(topology: Topology) -> int:
+    return 3 if topology.dropped_edits else 0
 
 
 def _preview(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:

@@ -80,4 +80,4 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     created = up(topology, options, overrides=overrides_of(arguments), reporter=console)
     print_result(console, topology, created, **({} if arguments.prepare else {"changed": created.changed}))
     console.print_next_step(next_steps.after_up(topology, options, created))
-    return 0
+    return 3 if "dropped_edits" in created.details else 0

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import os
 import re
 import subprocess
-from collections.abc import Iterable
+import tempfile
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -14,6 +16,7 @@ from primetime.core.tool_environment import tool_environment
 
 SHOWN_DIGITS = 12
 _FILES_PER_CALL = 500
+_COMMITS_OF_IDENTITY = 1000
 _OLDEST_FIRST = ("--full-history", "--topo-order", "--reverse")
 
 
@@ -30,6 +33,45 @@ def is_dirty(folder: Path) -> bool:
 def contains(folder: Path, commit: str) -> bool:
     """Whether a commit is the one that is checked out, or one of its ancestors."""
     return _output(folder, "merge-base", "--is-ancestor", "--", commit, "HEAD") is not None
+
+
+def list_ancestors(folder: Path, commits: Collection[str]) -> set[str]:
+    """Those of many commits for which `contains` is true, in one walk through the history."""
+    given = "".join(f"{commit}\n" for commit in commits)
+    known = _output(folder, "rev-list", "--ignore-missing", "--no-walk", "--stdin", given=given)
+    others = _output(folder, "rev-list", "--ignore-missing", "--stdin", "^HEAD", given=given)
+    return set() if known is None or others is None else set(known.split()) - set(others.split())
+
+
+def earlier_commit(folder: Path, changes: int) -> tuple[str, int]:
+    """The commit that lies so many changes of the folder back, and its time. ("", 0) if the history is shorter."""
+    line = _output(folder, "rev-list", "--first-parent", "--timestamp", f"--skip={changes}", "-1", "HEAD", "--", ".")
+    seconds, _, commit = (line or "0").partition(" ")
+    return commit, int(seconds)
+
+
+def last_commit_until(folder: Path, seconds: int) -> str:
+    """The newest commit of HEAD's history up to a time; empty if there is none."""
+    return _output(folder, "rev-list", "-1", f"--min-age={seconds}", "HEAD") or ""
+
+
+def is_same_file(first: Path, second: Path) -> bool:
+    """Whether two files have the same path in two clones of one repository."""
+    first_path, second_path = (_tracked_path(file) for file in (first, second))
+    if not first_path or first_path != second_path:
+        return False
+    return not _identify_repository(first.parent).isdisjoint(_identify_repository(second.parent))
+
+
+def _tracked_path(file: Path) -> str | None:
+    return _output(file.parent, "--literal-pathspecs", "ls-files", "--full-name", "--", file.name)
+
+
+def _identify_repository(folder: Path) -> set[str]:
+    """Its recent commits. A shallow or a long unused clone may share none with another, so its origin counts too."""
+    commits = _output(folder, "rev-list", "--all", f"--max-count={_COMMITS_OF_IDENTITY}") or ""
+    origin = _output(folder, "remote", "get-url", "origin") or ""
+    return {*commits.split(), *origin.splitlines()}
 
 
 def subject(folder: Path) -> str:
@@ -86,6 +128,30 @@ def read(folder: Path, blob: str) -> str:
     return f"{text}\n" if text else ""
 
 
+def read_many(folder: Path, names: Sequence[str]) -> dict[str, str]:
+    """Name → text for many COMMIT:./NAME, with one process. A missing file has the empty text."""
+    output = _run(folder, "cat-file", "--batch", given="".join(f"{name}\n" for name in names))
+    if not output:
+        return {}
+    stream = io.BytesIO(output)
+    texts = {}
+    for name in names:
+        size = stream.readline().split()[-1]
+        content = stream.read(int(size) + 1)[:-1] if size.isdigit() else b""
+        texts[name] = content.decode(errors="replace")
+    return texts
+
+
+def merge_texts(own: str, base: str, other: str) -> str | None:
+    """Git's three-way merge, or None for a conflict. It ends like a text from `read`, and needs no repository."""
+    texts = {"own": own, "base": base, "other": other}
+    with tempfile.TemporaryDirectory(prefix="primetime-merge-") as folder:
+        for name, text in texts.items():
+            Path(folder, name).write_bytes(text.encode())
+        merged = _output(Path(folder), "merge-file", "--stdout", *texts)
+    return f"{merged}\n" if merged else merged
+
+
 def blobs(folder: Path, commit: str) -> list[tuple[str, str]]:
     """(path, blob) for the folder's files in a commit."""
     return _find_blobs(r"\t", _output(folder, "ls-tree", "-rz", "--", commit))
@@ -108,18 +174,18 @@ def edited_blobs(folder: Path, untracked: Iterable[str]) -> dict[str, str]:
     return {path: blob[:SHOWN_DIGITS] for path, blob in blobs.items()}
 
 
-def changed_blobs(folder: Path, revision: str) -> list[tuple[str, str]]:
+def changed_blobs(folder: Path, revisions: Sequence[str]) -> list[tuple[str, str]]:
     """(path, blob) for each change of the folder's files, oldest first. The blob of a deletion is empty."""
     settings = ("-c", "diff.relative=false", "-c", "log.follow=false", "-c", "log.showSignature=false")
     options = ("--raw", "-c", "-z", "--root", "--no-abbrev", "--no-renames", "--format=", *_OLDEST_FIRST)
     prefix = re.escape(_output(folder, "rev-parse", "--show-prefix") or "")
-    return _find_blobs(rf" [A-Z]+\x00{prefix}", _output(folder, *settings, "log", *options, revision, "--", "."))
+    return _find_blobs(rf" [A-Z]+\x00{prefix}", _output(folder, *settings, "log", *options, *revisions, "--", "."))
 
 
-def commits_with_parents(folder: Path, revision: str, names: Iterable[str]) -> list[list[str]]:
+def commits_with_parents(folder: Path, revisions: Sequence[str], names: Iterable[str]) -> list[list[str]]:
     """The commits that change these files of the folder, oldest first."""
-    lines = _output(folder, "rev-list", "--parents", "--simplify-merges", *_OLDEST_FIRST, revision, "--", *names) or ""
-    return [line.split() for line in lines.splitlines()]
+    lines = _output(folder, "rev-list", "--parents", "--simplify-merges", *_OLDEST_FIRST, *revisions, "--", *names)
+    return [line.split() for line in (lines or "").splitlines()]
 
 
 def _find_blobs(separator: str, output: str | None) -> list[tuple[str, str]]:
@@ -127,12 +193,15 @@ def _find_blobs(separator: str, output: str | None) -> list[tuple[str, str]]:
     return [(path, blob[:SHOWN_DIGITS] if blob.strip("0") else "") for blob, path in pairs]
 
 
-def _output(folder: Path, *words: str) -> str | None:
+def _output(folder: Path, *words: str, given: str = "") -> str | None:
+    output = _run(folder, *words, given=given)
+    return None if output is None else output.decode(errors="replace").replace("\r\n", "\n").rstrip()
+
+
+def _run(folder: Path, *words: str, given: str) -> bytes | None:
     command = ["git", "--no-optional-locks", "-C", str(folder), "-c", "safe.directory=*", *words]
     try:
-        done = subprocess.run(
-            command, env=tool_environment(), capture_output=True, text=True, errors="replace", stdin=subprocess.DEVNULL
-        )
+        done = subprocess.run(command, env=tool_environment(), capture_output=True, input=given.encode())
     except OSError:
         return None
-    return None if done.returncode else done.stdout.rstrip()
+    return None if done.returncode else done.stdout

@@ -121,6 +121,7 @@ class Topology:
     project: Path | None = field(default=None, compare=False)  # the folder of its own roles, templates and group_data
     text: str = field(default="", compare=False, repr=False)  # the YAML as it was read, with all that it inherits
     with_groups: tuple[str, ...] = field(default=(), compare=False, repr=False)  # the optional groups of --with
+    dropped_edits: tuple[str, ...] = field(default=(), compare=False, repr=False)  # of its file, by a hotfix
     keep_days: int = 0  # age beyond which `show delete --old` deletes a show; 0: undeclared
     arrivals: Arrivals = field(default_factory=Arrivals)  # new phones a second at the app's page
     file_settings: FileSettings = field(

@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from primetime.core import confirmation, interruptions, notices, objections
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.refusals import Refusal
-from primetime.inventory.records import guard_record
+from primetime.inventory.records import guard_record, hotfix, review_wording
 from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Provider, provider_for
 from primetime.topology import Topology, optional_groups
@@ -116,15 +116,18 @@ def _provider_of(cluster: Topology | Provider) -> Provider:
 
 
 def to_apply(topology: Topology, overrides: Overrides) -> Topology:
-    """The topology itself, or for a hotfix with the applied values of the guarded keys in which it is behind."""
+    """The topology itself, or for a hotfix with the applied ones of the guarded values in which it is behind."""
     if not overrides.hotfix:
         return topology
     with pinned(topology):
         review = Review(topology, guard_record.read(topology))
-        if (kept := review.as_hotfix()) is not topology:
-            notices.send(
-                f"the hotfix keeps the applied {', '.join(review.outdated_keys)}, and ignores those of the file"
-            )
+        kept = hotfix.topology_of(review)
+    if kept is topology:
+        return topology
+    notices.send(f"the hotfix keeps the applied {', '.join(review.outdated_keys)} where this checkout is behind")
+    if kept.dropped_edits:
+        problem = f"the hotfix leaves out your edits that conflict with applied ones ({', '.join(kept.dropped_edits)})"
+        notices.send(f"warning: {problem}: {review_wording.remedy(review) or 'run git pull'}, and apply them again")
     return kept
 
 

@@ -32,17 +32,19 @@ class Converged:
     """The report, the hosts that are no longer declared, and the applied commit if the checkout is behind.
 
     `new_notes` are those about the topology that no earlier converge had, such as a lack of HTTPS.
+    `dropped_edits` are the edits of the topology that a hotfix has left out.
     """
 
     report: ConvergeReport
     undeclared: list[str]
     lacks_commit: str
     new_notes: tuple[str, ...] = ()
+    dropped_edits: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
-        """1 if an operation has failed or a service is down, 3 if a host is down, and otherwise 0."""
-        return _exit_code(self.report)
+        """1 if an operation has failed or a service is down, 3 if a host or an edit is left out, and otherwise 0."""
+        return _exit_code(self.report) or (3 if self.dropped_edits else 0)
 
 
 @pinning
@@ -158,7 +160,7 @@ def _deploy(request: _Request, change: Change, limit: Sequence[str], *, dry: boo
         purge=request.purge,
     )
     change.exit_code = _exit_code(report)
-    return Converged(report, undeclared, change.lacks_commit, new_notes)
+    return Converged(report, undeclared, change.lacks_commit, new_notes, topology.dropped_edits)
 
 
 def _settle(request: _Request, report: ConvergeReport, limit: Sequence[str]) -> ConvergeReport:

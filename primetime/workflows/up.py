@@ -44,6 +44,8 @@ def up(
         _recording(change, options),
     ):
         created = _create_hosts(provider, action, options, change, reporter)
+    if topology.dropped_edits:
+        created = replace(created, details={**created.details, "dropped_edits": list(topology.dropped_edits)})
     return _with_probes(created, topology, reporter)
 
 

@@ -6,7 +6,7 @@ import base64
 import json
 import zlib
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cache, cached_property, partial
@@ -16,13 +16,14 @@ from typing import Any, TypeVar
 
 from primetime.core import confirmation, git_checkout, identity, yaml_text
 from primetime.core.paths import REPO
-from primetime.inventory.records.contents import FILE, KEY, ON, History, digest, topology_values
+from primetime.inventory.records.contents import ALL_BRANCHES, FILE, KEY, ON, Commits, History, digest, topology_values
 from primetime.inventory.records.converge_inputs import list_inputs
+from primetime.inventory.records.file_versions import AppliedChange, Fate, digest_lines
 from primetime.topology import Topology
 
 T = TypeVar("T")
 
-_MAX_MERGED_BYTES = 50_000  # the lines of a larger file are not recorded
+RECENT_COMMITS = 100  # a new trail begins so far back, so that the work does not grow with a project's age
 
 
 @dataclass(frozen=True)
@@ -39,6 +40,8 @@ class Origin:
     trail: list[str] = field(default_factory=list)
     lines: str = ""
     subject: str = ""
+    since: str = ""
+    since_s: int = 0
 
 
 def pack_origins(origins: Mapping[str, Origin]) -> str:
@@ -56,39 +59,63 @@ def from_known_keys(cls: type[T], data: dict[str, Any]) -> T:
     return cls(**{key: data[key] for key in signature(cls).parameters if key in data})
 
 
-class Checkout:
-    """The project of a topology. It is read at once, since it may change during a command."""
+class WorkTree:
+    """A folder of a clone, with the topology in `file` if there is one. It is read at once, since it may change."""
 
-    def __init__(self, topology: Topology) -> None:
-        file = Path(topology.file).resolve()
-        project = (topology.project or file.parent).resolve()
-        self.head = git_checkout.head(file.parent)
-        is_inside = Path(topology.file).parent.resolve().is_relative_to(project)
-        head = git_checkout.head(project) if is_inside else ""
-        self.folder, self.head = (project, head) if head and self.head in ("", head) else (file.parent, self.head)
-        self.history_of = cache(partial(History, self.folder, file))
-        self.contains = cache(partial(git_checkout.contains, self.folder))
-        self._message_lines = cache(partial(git_checkout.message_lines, self.folder))
-        self._tips_after = cache(partial(git_checkout.tips_after, self.folder))
-        self.history = self.history_of(self.head)
-        self.is_tracked = bool(self.history.topology)
-        self.values = topology_values(yaml_text.load(topology.text)) if topology.text else {}
-        self._staged = git_checkout.staged_blobs(self.folder) if self.head else {}
-        self.unread: set[str] = set()  # the names of files that are there, but that no converge reads
-        if self.head:
-            self._add_files(topology)
+    def __init__(self, folder: Path, head: str, file: Path | None = None) -> None:
+        self.folder = folder
+        self.head = head
+        self._commits = Commits(folder, file)
+        self.committed_topology = self._commits.topology_at(head)
+        self.history_of = cache(partial(History, self._commits))
+        self._is_contained: dict[str, bool] = {}
+        self._message_lines = cache(partial(git_checkout.message_lines, folder))
+        self._tips_after = cache(partial(git_checkout.tips_after, folder))
+        self._last_commit_until = cache(partial(git_checkout.last_commit_until, folder))
+        self._staged = git_checkout.staged_blobs(folder) if head else {}
+        self.values: dict[str, str] = {}
 
-    def _add_files(self, topology: Topology) -> None:
-        inputs = set(map(self._tracked_as, list_inputs(topology, self.folder, self._staged)))
-        blobs = self._staged | git_checkout.edited_blobs(self.folder, sorted(inputs - self._staged.keys()))
+    @classmethod
+    def of_files(cls, folder: Path) -> WorkTree:
+        """The tracked files of a folder that has no topology."""
+        tree = WorkTree(folder, git_checkout.head(folder))
+        if tree.head:
+            tree._add_files(())
+        return tree
+
+    def _add_files(self, untracked: Iterable[str]) -> set[str]:
+        """Returns the paths of the files that are present."""
+        blobs = self._staged | git_checkout.edited_blobs(self.folder, untracked)
         present = {path: blob for path, blob in blobs.items() if blob}
-        self.values.update(self.history.name_files(present.items()))
-        self.unread = {FILE + path for path in present.keys() - inputs}
+        self.values.update(self._commits.name_files(present.items()))
+        return set(present)
 
-    def _tracked_as(self, path: str) -> str:
-        """The submodule or link through which git has a file, or else the file itself."""
-        parents = () if path in self._staged else map(str, Path(path).parents)
-        return next((parent for parent in parents if parent in self._staged), path)
+    def contains(self, commit: str) -> bool:
+        if commit not in self._is_contained:
+            self._is_contained[commit] = git_checkout.contains(self.folder, commit)
+        return self._is_contained[commit]
+
+    def look_up(self, origins: Iterable[Origin]) -> None:
+        """Prepare `contains`, since the origins of an old project have many different commits."""
+        commits = {origin.commit for origin in origins if origin.commit}
+        if self.head and len(commits) > 2:
+            ancestors = git_checkout.list_ancestors(self.folder, commits)
+            self._is_contained |= dict.fromkeys(ancestors, True)
+
+    @cached_property
+    def _horizon(self) -> tuple[str, int]:
+        return git_checkout.earlier_commit(self.folder, RECENT_COMMITS)
+
+    @property
+    def history(self) -> History:
+        """The recent history."""
+        return self.history_of(self.head, self._horizon[0])
+
+    def _history_beside(self, origin: Origin, revision: str = "") -> History:
+        """The history from where an origin's trail begins. A clone that lacks that commit goes by its time."""
+        has_commit = not origin.since or self.contains(origin.since)
+        since = origin.since if has_commit else self._last_commit_until(origin.since_s)
+        return self.history_of(revision or self.head, since)
 
     def has_old_submodule(self, name: str, origin: Origin) -> bool:
         """Whether a submodule's folder lacks an applied commit, as after a plain `git pull`."""
@@ -126,18 +153,41 @@ class Checkout:
         admits_unasked = _is_revocation(name, origin.value) and not confirmation.can_ask()
         is_draft = confirmation.can_ask() or origin.is_edit or not origin.trail
         may_discard = is_draft and not admits_unasked and self.is_own(origin)
-        if admits_unasked and name in self.history.topology and not self.contains(origin.commit):
+        if admits_unasked and name in self.committed_topology and not self.contains(origin.commit):
             return False  # an old branch may have removed and listed the key for reasons of its own
         is_in_commit = origin.trail and not (origin.is_edit or origin.is_forced)
         if (is_in_commit or (may_discard and self.is_shallow)) and self.contains(origin.commit):
             return True
-        own, trail = self.history.trail(name, value), self.trail_of(name, origin)
-        if _follows(own, trail) or self._has_merged(name, own, origin) or self._has_squashed(name, own, origin):
+        own = self._history_beside(origin).trail(name, value)
+        trail = self.trail_of(name, origin)
+        if _follows(own, trail) or Fate.MERGED in self._trace(name, origin) or self._has_squashed(name, origin):
             return True
         # Its own change was edited again, amended or thrown away, unless another branch or the stash has it.
-        while may_discard and not self.is_shallow and not _follows(self.history_of("--all").trail(name), trail):
+        branches = self._history_beside(origin, ALL_BRANCHES)
+        while may_discard and not self.is_shallow and not _follows(branches.trail(name), trail):
             trail = trail[:-1]
         return _follows(own, trail)
+
+    def may_have_had(self, name: str, origin: Origin) -> bool:
+        """Whether a review may have changed an applied value before its squash. Only a person can tell.
+
+        GitHub's squash lists subjects without ids, and subjects such as "Fix" repeat. So the contents must fit too.
+        """
+        if not self._list_later_values(name, origin):
+            return False
+        fates = set(self._trace(name, origin))
+        is_rewritten = Fate.REWRITTEN in fates or not name.startswith(FILE)
+        return Fate.MOVED in fates or (is_rewritten and f"* {origin.subject}" in self._message_lines(origin.at))
+
+    def has_edited(self, name: str, origin: Origin) -> bool:
+        """Whether the checkout has chosen its value itself, and not merely kept one that led to the applied one."""
+        value = self.values.get(name, "")
+        if not self.head or self.has_old_submodule(name, origin):
+            return value not in self.trail_of(name, origin)
+        history = self._history_beside(origin)
+        own = history.trail(name, value)
+        is_unchanged = len(own) <= 2 and value == history.first_values.get(name, "")
+        return not is_unchanged and own.count(value) > self.trail_of(name, origin).count(value)
 
     def lacks_value_before(self, name: str, edit: Origin) -> bool:
         """Whether the checkout has never had the committed value that an uncommitted edit has replaced."""
@@ -154,7 +204,7 @@ class Checkout:
         history = self.history_of(origin.commit)
         if not _is_revocation(name, origin.value):
             return history.trail(name, origin.value)
-        trail = (history if history.values else self.history).trail(name, "")
+        trail = (history if history.values else self.history_of(self.head)).trail(name, "")
         return [*trail, ON, ""] if origin.is_forced or ON not in trail else trail
 
     def origin(self, name: str, earlier: Origin | None) -> Origin:
@@ -163,66 +213,109 @@ class Checkout:
         is_settled = earlier and earlier.value == value and earlier.trail and not earlier.is_edit
         if earlier and is_settled and self.contains(earlier.commit):
             return earlier
-        before = self.trail_of(name, earlier) if earlier else ["", ON]
-        is_edit = value != self.history.values.get(name, "")
+        is_edit = value != self._commits.values_at(self.head).get(name, "")
         if earlier and earlier.value == value:
-            # A commit from before a key was added must not become the origin of its revocation.
-            if is_edit or (_is_revocation(name, value) and self.history.trail(name).count(value) < before.count(value)):
-                return earlier
-            # It was committed or squashed since.
-            return replace(earlier, commit=self.head, subject=self._subject, is_edit=False, trail=before)
+            return earlier if is_edit else self._with_present_commit(name, earlier)
+        since, since_s = self._horizon
         trail = self.history.trail(name, value)
+        is_revocation = _is_revocation(name, value)
+        if is_revocation and earlier and since and ON not in trail:  # it may have been removed long ago
+            since, since_s = earlier.since, earlier.since_s
+            trail = self._history_beside(earlier).trail(name, value)
         # A commit from before a key was added lacks it too, but says nothing about its revocation.
-        is_forced = _is_revocation(name, value) and not (ON in trail and (not earlier or self.has_had(name, earlier)))
-        if is_forced or (earlier and self.is_shallow):
-            trail = [*before, value]
+        is_forced = is_revocation and not (ON in trail and (not earlier or self.has_had(name, earlier)))
+        if earlier and (is_forced or self.is_shallow):
+            since, since_s = earlier.since, earlier.since_s
+            trail = [*self.trail_of(name, earlier), value]
+        elif is_forced:
+            trail = ["", ON, value]
         # An untracked file may hold a password, and primetime's own files are too many.
         is_listed = name.startswith(FILE) and name.removeprefix(FILE) in self._staged
         has_lines = is_listed and (self.folder != REPO or earlier or len(trail) > 2)
-        lines = " ".join(self._lines(name, value).elements()) if has_lines else ""
+        lines = " ".join(digest_lines(self._read(name, value)).elements()) if has_lines else ""
         origin = Origin(value, self.head, clone=self.clone, is_forced=is_forced, is_edit=is_edit)
-        return replace(origin, trail=trail, lines=lines, subject=self._subject)
+        return replace(origin, trail=trail, lines=lines, subject=self._subject, since=since, since_s=since_s)
 
-    def _has_merged(self, name: str, own: list[str], origin: Origin) -> bool:
-        """Whether a version of a file has all lines that the applied one has added, and none that it has removed."""
-        if not origin.lines:
-            return False
-        common = next(
-            each for at, each in reversed([*enumerate(origin.trail)]) if _follows(own, origin.trail[: at + 1])
-        )
-        applied, base = Counter(origin.lines.split()), self._lines(name, common)
-        later = (self._lines(name, blob) for blob in own[len(own) - own[::-1].index(common) :])
-        return applied != base and any(
-            lines and applied - base <= lines - base and base - applied <= base - lines for lines in later
-        )
+    def _with_present_commit(self, name: str, earlier: Origin) -> Origin:
+        """The origin of a value that was committed or squashed since it was applied."""
+        before = self.trail_of(name, earlier)
+        # A commit from before a key was added must not become the origin of its revocation.
+        is_revocation = _is_revocation(name, earlier.value)
+        if is_revocation and self._history_beside(earlier).trail(name).count("") < before.count(""):
+            return earlier
+        return replace(earlier, commit=self.head, subject=self._subject, is_edit=False, trail=before)
 
-    def _has_squashed(self, name: str, own: list[str], origin: Origin) -> bool:
+    def _trace(self, name: str, origin: Origin) -> Iterator[Fate]:
+        """The fate of a file's applied change in each version that follows the last common one."""
+        if not (name.startswith(FILE) and origin.trail and origin.value):
+            return
+        own = self._history_beside(origin).trail(name, self.values.get(name, ""))
+        common = origin.trail
+        while not _follows(own, common):
+            common = common[:-1]
+        base = common[-1]
+        if later := _list_after_last(own, base):
+            applied = self._read(name, origin.value)
+            change = AppliedChange(self._read(name, base), applied, Counter(origin.lines.split()))
+            yield from (change.fate_in(self._read(name, blob)) for blob in later)
+
+    def _has_squashed(self, name: str, origin: Origin) -> bool:
         """Whether the history has the squash of an applied branch, in which a review has changed the value again.
 
-        Either the branch is still known, or the squash lists its commits, as those of git and GitHub do.
+        Either the branch is still known, or the squash lists the applied commit's id, as git's own does.
         """
-        later = set(own).difference(origin.trail)
-        if origin.is_edit or not (later and origin.trail) or name.startswith(KEY):
+        later = self._list_later_values(name, origin)
+        if not later:
             return False
-        if {f"commit {origin.commit}", f"* {origin.subject}"} & self._message_lines(origin.at):
+        if f"commit {origin.commit}" in self._message_lines(origin.at):
             return True
-        return any(self.history_of(tip).values.get(name, "") in later for tip in self._tips_after(origin.commit))
+        return any(self._commits.values_at(tip).get(name, "") in later for tip in self._tips_after(origin.commit))
 
-    def _lines(self, name: str, blob: str) -> Counter[str]:
+    def _list_later_values(self, name: str, origin: Origin) -> set[str]:
+        """The checkout's values that a review can have made of an applied one."""
+        if origin.is_edit or not (origin.trail and self.head) or name.startswith(KEY):
+            return set()
+        history = self._history_beside(origin)
+        own = history.trail(name, self.values.get(name, ""))
+        return set(own).difference(origin.trail, [history.first_values.get(name, "")])
+
+    def _read(self, name: str, blob: str) -> str:
+        """A version of a file, as `git_checkout.read` returns it."""
         file = self.folder / name.removeprefix(FILE)
-        is_present = blob == self.values.get(name) and file.is_file()
-        text = file.read_text(errors="replace") if is_present else git_checkout.read(self.folder, blob)
-        lines = Counter[str]()
-        if len(text) >= _MAX_MERGED_BYTES:
-            return lines
-        section = block = ""  # an equal line in another section or block is another change
-        for line in filter(None, map(str.rstrip, text.splitlines())):
-            if line[0] == "[":
-                section = line
-            if not line[0].isspace():
-                block = line
-            lines[digest((section, block, line))[:6]] += 1
-        return lines
+        if blob == self.values.get(name) and file.is_file():
+            text = file.read_text(errors="replace").rstrip()
+            return f"{text}\n" if text else ""
+        return git_checkout.read(self.folder, blob) if blob else ""
+
+
+class Checkout(WorkTree):
+    """The project of a topology."""
+
+    def __init__(self, topology: Topology) -> None:
+        file = Path(topology.file).resolve()
+        super().__init__(*_find_project(topology), file)
+        self.is_tracked = bool(self.committed_topology)
+        self.values = topology_values(yaml_text.load(topology.text)) if topology.text else {}
+        self.unread: set[str] = set()  # the names of files that are there, but that no converge reads
+        if self.head:
+            inputs = set(map(self._tracked_as, list_inputs(topology, self.folder, self._staged)))
+            present = self._add_files(sorted(inputs - self._staged.keys()))
+            self.unread = {FILE + path for path in present - inputs}
+
+    def _tracked_as(self, path: str) -> str:
+        """The submodule or link through which git has a file, or else the file itself."""
+        parents = () if path in self._staged else map(str, Path(path).parents)
+        return next((parent for parent in parents if parent in self._staged), path)
+
+
+def _find_project(topology: Topology) -> tuple[Path, str]:
+    """The project's folder and commit, or those of the topology's file if that is in another repository."""
+    beside_file = Path(topology.file).resolve().parent
+    project = (topology.project or beside_file).resolve()
+    head_of_file = git_checkout.head(beside_file)
+    is_inside = Path(topology.file).parent.resolve().is_relative_to(project)
+    head = git_checkout.head(project) if is_inside else ""
+    return (project, head) if head and head_of_file in ("", head) else (beside_file, head_of_file)
 
 
 def _follows(own: Sequence[str], applied: Sequence[str]) -> bool:
@@ -233,8 +326,12 @@ def _follows(own: Sequence[str], applied: Sequence[str]) -> bool:
     value = applied[-1]
     if value not in own:
         return False
-    since = own[len(own) - own[::-1].index(value) :]
+    since = _list_after_last(own, value)
     return own.count(value) >= applied.count(value) or set(since).isdisjoint(applied[applied.index(value) :])
+
+
+def _list_after_last(trail: Sequence[str], value: str) -> Sequence[str]:
+    return trail[len(trail) - trail[::-1].index(value) :]
 
 
 def _is_revocation(name: str, value: str) -> bool:

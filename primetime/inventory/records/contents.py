@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from functools import cache, cached_property, partial
-from itertools import groupby
+from itertools import chain, groupby, product
 from pathlib import Path
 from typing import Any
 
@@ -23,25 +23,73 @@ KEY, SHOW, FILE = "key ", "show ", "file "  # followed by a fingerprint, a show'
 PART = ": "  # as in "show quiz: start"
 WHOLE_FILE = "topology"
 ON = "on"  # the value of a switch that is on, and of a listed key. All that is absent has the empty value
+ALL_BRANCHES = "--all"
 _TOPOLOGY = re.compile(r"inventories/[^/]*\.ya?ml$")
 
 
-class History:
-    """The values that a project's files and one of its topologies have had up to a revision."""
+class Commits:
+    """The values that a folder's files, and the topology in `file` if there is one, have in each commit."""
 
-    def __init__(self, folder: Path, file: Path, revision: str) -> None:
-        self._folder, self._file, self._revision = folder, file, revision
+    def __init__(self, folder: Path, file: Path | None) -> None:
+        self.folder = folder
+        self._file = file
         self._sources: set[str] = set()  # the topology's file, and those that it extends
-        self._values_at = cache(self._read_values)
-        self.topology = self._values_at(revision) if revision else {}
+        self._texts: dict[str, str] = {}  # by COMMIT:./NAME
+        self.topology_at = cache(self._read_topology)
+        self.values_at = cache(self._read_values)
 
     def name_files(self, blobs: Iterable[tuple[str, str]]) -> list[tuple[str, str]]:
         """(name, value) for each (path, blob) that is no topology."""
         return [(FILE + path, blob) for path, blob in blobs if not (_TOPOLOGY.match(path) or path in self._sources)]
 
-    @cached_property
+    def list_topology_commits(self, revisions: Sequence[str]) -> list[list[str]]:
+        """The commits that change the topology, each followed by its parents, oldest first."""
+        if not self._file:
+            return []
+        self.topology_at("HEAD")  # finds the sources, also if the revision is --all
+        lines = git_checkout.commits_with_parents(self._file.parent, revisions, self._sources)
+        objects = {f"{commit}:./{name}" for commit, name in product(chain(*lines), self._sources)}
+        if unread := sorted(objects - self._texts.keys()):
+            self._texts |= git_checkout.read_many(self._file.parent, unread)
+        return lines
+
+    def _read_values(self, commit: str) -> dict[str, str]:
+        if not commit:
+            return {}
+        return self.topology_at(commit) | dict(self.name_files(git_checkout.blobs(self.folder, commit)))
+
+    def _read_topology(self, commit: str) -> dict[str, str]:
+        """Empty if the commit lacks the file, or has a broken one."""
+        if not (commit and self._file):
+            return {}
+        try:
+            read = partial(self._read, self._file.parent, commit)
+            return topology_values(inheritance.read_data(self._file.name, read))
+        except (yaml.YAMLError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
+            return {}
+
+    def _read(self, folder: Path, commit: str, name: str) -> str:
+        self._sources.add(name)
+        wanted = f"{commit}:./{name}"
+        return self._texts[wanted] if wanted in self._texts else git_checkout.read(folder, wanted)
+
+
+class History:
+    """The values from the commit `since` up to a revision. Without `since`, it begins with the first commit."""
+
+    def __init__(self, commits: Commits, revision: str, since: str = "") -> None:
+        self._commits = commits
+        self._since = since
+        self._last = "" if revision == ALL_BRANCHES else revision
+        self._revisions = [revision, f"^{since}"] if since else [revision]
+
+    @property
     def values(self) -> dict[str, str]:
-        return self.topology | dict(self.name_files(git_checkout.blobs(self._folder, self._revision)))
+        return self._commits.values_at(self._last)
+
+    @property
+    def first_values(self) -> dict[str, str]:
+        return self._commits.values_at(self._since)
 
     def trail(self, name: str, *later: str) -> list[str]:
         """The successive values of a name, oldest first."""
@@ -51,32 +99,20 @@ class History:
 
     @cached_property
     def file_changes(self) -> dict[str, list[str]]:
-        changes: dict[str, list[str]] = {}
-        for name, blob in self.name_files(git_checkout.changed_blobs(self._folder, self._revision)):
+        changes = {name: [blob] for name, blob in self.first_values.items() if name.startswith(FILE)}
+        for name, blob in self._commits.name_files(git_checkout.changed_blobs(self._commits.folder, self._revisions)):
             changes.setdefault(name, []).append(blob)
         return changes
 
     @cached_property
     def topology_changes(self) -> dict[str, list[str]]:
-        self._values_at("HEAD")  # finds the sources, also if the revision is --all
-        changes: dict[str, list[str]] = {}
-        for commits in git_checkout.commits_with_parents(self._file.parent, self._revision, self._sources):
-            values, *parents = map(self._values_at, commits)
+        changes = {name: [value] for name, value in self._commits.topology_at(self._since).items()}
+        for commits in self._commits.list_topology_commits(self._revisions):
+            values, *parents = map(self._commits.topology_at, commits)
             for name in {*values, *changes} if values else ():
                 if all(not parent or parent.get(name) != values.get(name) for parent in parents):
                     changes.setdefault(name, []).append(values.get(name, ""))
         return changes
-
-    def _read_values(self, commit: str) -> dict[str, str]:
-        """Empty if the commit lacks the file, or has a broken one."""
-        try:
-            return topology_values(inheritance.read_data(self._file.name, partial(self._read, commit)))
-        except (yaml.YAMLError, ValueError, TypeError, KeyError, AttributeError):
-            return {}
-
-    def _read(self, commit: str, name: str) -> str:
-        self._sources.add(name)
-        return git_checkout.read(self._file.parent, f"{commit}:./{name}")
 
 
 def topology_values(data: dict[str, Any]) -> dict[str, str]:

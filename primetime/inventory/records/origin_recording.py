@@ -50,7 +50,7 @@ def record_checkout(review: Review) -> None:
     if not checkout.head:
         return
     now = Origin(checkout.values[WHOLE_FILE], checkout.head, clone=checkout.clone)
-    is_edited = checkout.history.topology.get(WHOLE_FILE, now.value) != now.value
+    is_edited = checkout.committed_topology.get(WHOLE_FILE, now.value) != now.value
     edit = vars(now) if is_edited else {}
     new = {"commit": now.commit, "origins": ""}
     if not review.tightened.is_exempt or checkout.folder != REPO:  # primetime's own history would slow down the demo

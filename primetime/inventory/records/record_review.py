@@ -12,14 +12,13 @@ may go back to 8 on purpose. It then *drops* a guarded value, but lacks nothing.
     lacking     an applied value that the checkout would replace, and has never had
     dropped     a protection, key, show or retention that the file takes back, knowingly or not
     readmitted  a revoked key that the file lists
-    behind      something lacking is more than a colleague's uncommitted trial
+    doubtful    a lacking value that a review may have changed before its squash
+    behind      something lacking is neither doubtful nor a colleague's uncommitted trial
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
-from dataclasses import replace
 from functools import cached_property
 from typing import Any
 
@@ -30,8 +29,8 @@ from primetime.inventory.records.applied_origins import COMMIT
 from primetime.inventory.records.checkout import Checkout, Origin
 from primetime.inventory.records.contents import KEY, PART, SHOW, WHOLE_FILE, key_of
 from primetime.inventory.records.guard_record import GuardRecord
-from primetime.topology import Topology, as_running, parse
-from primetime.topology.guarded_keys import GUARDED, with_keys
+from primetime.topology import Topology
+from primetime.topology.guarded_keys import GUARDED
 
 
 class Review:
@@ -56,7 +55,9 @@ class Review:
 
     @cached_property
     def origins(self) -> dict[str, Origin]:
-        return applied_origins.read(self.applied, self.stored, self.checkout)
+        origins = applied_origins.read(self.applied, self.stored, self.checkout)
+        self.checkout.look_up(origins.values())
+        return origins
 
     @cached_property
     def lacking(self) -> dict[str, Origin]:
@@ -82,9 +83,15 @@ class Review:
         prefixes = (PART.join(keys) + PART, COMMIT)
         return bool(self.read_error) or any((name + PART).startswith(prefixes) for name in self.lacking)
 
+    @cached_property
+    def doubtful(self) -> set[str]:
+        return {name for name, origin in self.lacking.items() if self.checkout.may_have_had(name, origin)}
+
     @property
     def undoes_foreign_edit(self) -> bool:
-        return any(origin.is_edit and not self.checkout.is_own(origin) for origin in self.lacking.values())
+        """Whether it would undo a colleague's uncommitted edit, or a value that a review may have changed."""
+        edits = (origin for origin in self.lacking.values() if origin.is_edit)
+        return bool(self.doubtful) or not all(map(self.checkout.is_own, edits))
 
     @cached_property
     def is_behind(self) -> bool:
@@ -92,15 +99,30 @@ class Review:
 
     def _must_be_pulled(self, name: str, origin: Origin) -> bool:
         """An uncommitted edit may be undone, unless it guards something, or follows a commit that is lacking too."""
+        if name in self.doubtful:
+            return False
         is_committed = not origin.is_edit
         is_guarding = name.partition(PART)[0] in self.dropped
         return is_committed or is_guarding or self.checkout.lacks_value_before(name, origin)
 
+    @cached_property
+    def outdated(self) -> set[str]:
+        """The guarded values in which the file is behind, or admits a revoked key."""
+        names = [*self.lacking, *self.readmitted, *self._list_unexplained()]
+        return {name for name in names if key_of(name) in GUARDED}
+
     @property
     def outdated_keys(self) -> list[str]:
-        """The guarded keys in which the file is behind, or admits a revoked key."""
-        keys = set(map(key_of, [*self.lacking, *self.readmitted, *self._list_unexplained()]))
+        keys = set(map(key_of, self.outdated))
         return [key for key in GUARDED if key in keys]
+
+    def is_own_edit(self, name: str) -> bool:
+        """Whether the checkout has set a value on purpose, which differs from the applied one."""
+        origin = self.origins.get(name)
+        if not origin:
+            return name in self.checkout.values and name not in self.outdated
+        is_different = origin.value != self.checkout.values.get(name, "")
+        return is_different and self.checkout.has_edited(name, origin)
 
     def _list_unexplained(self) -> set[str]:
         """Without an origin, as for a retention in group_data, nothing shows that a value is dropped on purpose."""
@@ -109,17 +131,6 @@ class Review:
         values = self.checkout.values
         edited = {name for name, origin in self.origins.items() if origin.value != values.get(name, "")}
         return set(self.dropped) - edited
-
-    def as_hotfix(self) -> Topology:
-        """The topology with the applied text of its outdated keys, if the record has that and it fits."""
-        own = self.topology
-        if self.stored and self.stored.text and self.outdated_keys:
-            with suppress(PrimetimeError):
-                text = with_keys(own.text, self.stored.text, self.outdated_keys)
-                new = parse(text, own.file, with_groups=own.with_groups)
-                kept = {name: getattr(own, name) for name in ("given", "project", "provider", "extends", "conflicts")}
-                return as_running(replace(new, **kept))
-        return own
 
 
 def is_in_guard_record(name: str) -> bool:

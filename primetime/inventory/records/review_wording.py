@@ -25,6 +25,8 @@ def problem(review: Review) -> str:
 
 
 def _doubt(review: Review) -> str:
+    if review.doubtful and not review.is_behind:
+        return " (the contents cannot tell whether a review has changed that before its squash)"
     if review.checkout.is_shallow or any(name.startswith(COMMIT) for name in review.lacking):
         return " (without git's history, the contents cannot tell whether that is meant)"
     if edited := sorted(_list_own_edits(review)):
@@ -33,14 +35,13 @@ def _doubt(review: Review) -> str:
 
 
 def _list_own_edits(review: Review) -> list[str]:
-    """The lacking names whose value in the checkout is not among those that led to the applied one."""
-    checkout = review.checkout
-    lacking = review.lacking.items()
-    return [name for name, origin in lacking if checkout.values.get(name, "") not in checkout.trail_of(name, origin)]
+    return list(filter(review.is_own_edit, review.lacking))
 
 
 def remedy(review: Review) -> str:
     """The steps that bring all that is lacking."""
+    if not review.checkout.head:
+        return "use a clone of the project's repository"
     commits = set[str]()
     steps = set[str]()
     for name, origin in review.lacking.items():
@@ -85,13 +86,24 @@ def effects(review: Review, names: Iterable[str]) -> str:
     return f"{', '.join(others)} and {last}" if others else last
 
 
+def subject_of(review: Review, name: str) -> str:
+    """A value's name for people, such as "key of second" or "polls.final.choices"."""
+    if name.startswith(KEY):
+        key = name.removeprefix(KEY)
+        record = review.tightened
+        people = {**fingerprints(review.topology.operators), **record.operators, **record.revoked}
+        return f"key of {people.get(key, key)}"
+    show, _, part = name.partition(PART)
+    if name.startswith(SHOW) and part:
+        return f"{part.replace(PART, '.')} of the {show}"
+    return name.removeprefix(FILE).replace(PART, ".")
+
+
 def _effect(review: Review, name: str) -> str:
     record = review.tightened
     is_declared = name in review.checkout.values
     if name.startswith(KEY):
-        key = name.removeprefix(KEY)
-        people = {**fingerprints(review.topology.operators), **record.operators, **record.revoked}
-        return f"{'admit the revoked' if is_declared else 'revoke the'} key of {people.get(key, key)}"
+        return f"{'admit the revoked' if is_declared else 'revoke the'} {subject_of(review, name)}"
     if name.startswith(SHOW):
         show = name.partition(PART)[0]
         return f"{'change' if show in review.checkout.values else 'remove'} the {show}"
@@ -99,7 +111,7 @@ def _effect(review: Review, name: str) -> str:
         return "park the cluster" if review.topology.is_parked else "wake the cluster"
     if record.values.get(name) is True:
         return f"turn {'on' if is_declared else 'off'} {name}"
-    subject = name.removeprefix(FILE).replace(PART, ".")
+    subject = subject_of(review, name)
     if name.startswith(COMMIT):
         return f"undo {subject}"
     return f"{'change' if is_declared else 'remove'} {subject}"

@@ -1,6 +1,7 @@
 """Records which topology file created the local hosts, and with which version of primetime.
 
-Two files with the same `name:` would refer to the same hosts.
+Two files with the same `name:` would refer to the same hosts. The same file in another clone of its repository is no
+second one: the guard of checkouts compares those.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
-from primetime.core import files
+from primetime.core import files, git_checkout
 from primetime.core.deletion import mount_points
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import STATE, process_folder
@@ -48,13 +49,17 @@ def owner_file(topology: Topology) -> str:
 def conflict(topology: Topology, way_out: str = "") -> OtherCluster | None:
     """The error if another file that still exists has created the topology's local cluster."""
     owner = owner_file(topology) if topology.file else ""
-    if not owner or is_generated(topology) or (Path(topology.file).exists() and Path(topology.file).samefile(owner)):
+    if not owner or is_generated(topology) or _is_same_file(Path(topology.file), Path(owner)):
         return None
     way_out = way_out or f"make this one their file with {topology.command('up', '--take-over')}"
     return OtherCluster(
         f"{topology.file}: the hosts of {topology.name} were created from {owner}, which has the same name",
         hint=f"give one of the files another name, or {way_out}",
     )
+
+
+def _is_same_file(file: Path, owner: Path) -> bool:
+    return file.exists() and (file.samefile(owner) or git_checkout.is_same_file(file.resolve(), owner.resolve()))
 
 
 @contextlib.contextmanager
@@ -65,7 +70,8 @@ def claim_hosts(topology: Topology, verb: str, take_over: bool) -> Iterator[None
         yield
     finally:  # also after a partial run
         if state_folder(topology).is_dir() and not is_generated(topology):
-            files.write_json(_note(topology), {"file": topology.file, "version": VERSION})
+            owner = "" if take_over else owner_file(topology)  # a second clone may be a job's, and soon be gone
+            files.write_json(_note(topology), {"file": owner or topology.file, "version": VERSION})
 
 
 def local_clusters() -> dict[str, str]:

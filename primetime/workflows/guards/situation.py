@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.refusals import Refusal
-from primetime.inventory.records import review_wording
+from primetime.inventory.records import hotfix, review_wording
 from primetime.inventory.records.guard_record import GuardRecord
 from primetime.inventory.records.record_review import Review
 from primetime.topology import Topology
@@ -35,7 +35,7 @@ class Lag:
             undoes_foreign_edit=review.undoes_foreign_edit,
             readmission=review_wording.effects(review, review.readmitted) if review.readmitted else "",
             outdated_keys=tuple(review.outdated_keys),
-            keys_to_copy=tuple(Review(review.as_hotfix(), review.stored).outdated_keys),
+            keys_to_copy=tuple(Review(hotfix.topology_of(review), review.stored).outdated_keys),
         )
 
 

@@ -162,7 +162,7 @@ def test_a_revoked_key_and_a_lacking_commit_are_told_apart(cluster):
 @pytest.mark.parametrize(("hotfix", "is_outdated"), [(True, True), (True, False), (False, True)])
 def test_only_a_hotfix_takes_applied_values_and_then_says_so(cluster, monkeypatch, hotfix, is_outdated):
     applied = replace(cluster.topology, keep_shows=20) if is_outdated else cluster.topology
-    monkeypatch.setattr(guard.Review, "as_hotfix", lambda _: applied)
+    monkeypatch.setattr(guard.hotfix, "topology_of", lambda _: applied)
     with notices.diverted_to((printed := []).append):
         topology = guard.to_apply(cluster.topology, Overrides(hotfix=hotfix))
     assert (topology.keep_shows == 20) == bool(printed) == (hotfix and is_outdated)

@@ -1,5 +1,6 @@
 """The guards compare what reaches the cluster: files that a converge reads, polls and the app's source."""
 
+import shutil
 import threading
 from contextlib import nullcontext
 from dataclasses import replace
@@ -41,6 +42,13 @@ def write(folder, name, text):
     (folder / name).parent.mkdir(parents=True, exist_ok=True)
     (folder / name).write_text(text)
     commit(folder)
+
+
+def deploy(clone, source="app", **options):
+    notices.listen((warnings := []).append)
+    guard = changing(clone.topology, "app deploy", Overrides(**options), Terms(checks_commit=True))
+    with guard as change, guarding_source(change, clone.folder / source):
+        return "".join(warnings)
 
 
 @pytest.mark.parametrize(
@@ -164,12 +172,6 @@ def test_a_poll_opens_as_it_was_applied_and_no_record_holds_it_up(own, monkeypat
 
 
 def test_a_deploy_that_would_undo_the_deployed_source_needs_hotfix(own):
-    def deploy(clone, **options):
-        notices.listen((warnings := []).append)
-        guard = changing(clone.topology, "app deploy", Overrides(**options), Terms(checks_commit=True))
-        with guard as change, guarding_source(change, clone.folder / "app"):
-            return "".join(warnings)
-
     write(own.folder, "app/page.html", "last week")
     colleague = own.clone()
     write(own.folder, "app/page.html", "this week")
@@ -182,6 +184,40 @@ def test_a_deploy_that_would_undo_the_deployed_source_needs_hotfix(own):
     deploy(own)
     git(colleague.folder, "pull")
     with pytest.raises(NotConfirmed, match="or add --hotfix"):
+        deploy(colleague)
+
+
+@pytest.mark.parametrize(("repository", "source"), [("../app", "../app"), ("app", "app"), ("../app", "../app/dist")])
+def test_the_apps_own_repository_counts(own, repository, source):
+    write(own.folder, ".gitignore", "app")
+    git(own.folder, "init", "-b", "main", repository)
+    app = own.folder / repository
+    (app / "dist").mkdir()
+    write(app, "page.html", "broken")
+    write(app, "page.html", "fixed")
+    assert deploy(own, source) == ""
+    git(app, "checkout", "-b", "older", "HEAD~")
+    write(app, "news.html", "news")
+    with pytest.raises(CheckoutBehind, match=r"app lacks .* undo it in page\.html: run git pull, or add --hotfix"):
+        deploy(own, source)
+    git(app, "rebase", "main")
+    write(app, "page.html", "fixed, and nicer")
+    assert deploy(own, source) == ""
+    shutil.rmtree(app / ".git")
+    with pytest.raises(CheckoutBehind, match="is not in git"):
+        deploy(own, source)
+
+
+def test_an_app_can_move_to_its_own_repository_and_the_old_copy_is_then_behind(own, tmp_path):
+    write(own.folder, "app/page.html", "first")
+    colleague = own.clone()
+    deploy(own)
+    (own.folder / "app").rename(tmp_path / "app")
+    commit(own.folder)
+    git(tmp_path / "app", "init")
+    write(tmp_path / "app", "page.html", "second")
+    assert deploy(own, "../app") == ""
+    with pytest.raises(CheckoutBehind):
         deploy(colleague)
 
 
@@ -200,8 +236,9 @@ def test_a_squash_is_not_behind_although_a_review_has_changed_the_applied_line(o
     }
     git(own.folder, "commit", *messages.get(evidence, ["-m", "Journal"]))
     colleague = own.clone() if evidence == "the branch" else own.clone("--single-branch")
-    with pytest.raises(CheckoutBehind, match="cannot tell") if evidence == "none" else nullcontext():
-        assert colleague.apply() == ""
+    errors = {"none": CheckoutBehind, "GitHub's message": NotConfirmed}
+    with pytest.raises(errors[evidence], match="cannot tell") if evidence in errors else nullcontext():
+        assert colleague.apply(yes=False) == ""
 
 
 def test_a_clone_that_lacks_the_applied_retention_deletes_no_backup(own):
