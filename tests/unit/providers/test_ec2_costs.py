@@ -66,7 +66,7 @@ def test_an_unknown_price_is_named(monkeypatch):
     monkeypatch.delitem(PRICES, "gp3 disk")
     text = "\n".join(estimate(topology(), {}, NOW).text_lines())
     assert "a month parked: unknown" in text and "unknown for gp3 disk" in text and "not included: traffic" in text
-    assert text.count(": at least ") == 4  # the month and the show, without and with the reservation
+    assert text.count(": about ") == 4  # the month and the show, without and with the reservation
     assert sums()["parked_month"] is None and sums()["prices"]["gp3 disk"]["price"] is None
 
 
@@ -84,7 +84,7 @@ def test_a_show_has_a_price_without_that_of_the_hosts_that_do_not_grow(monkeypat
     assert found["month"] is None
     assert found["shows"]["quiz"] == show_calendar.upcoming(topology(), NOW, 7)[0][0]["cost"] == SHOW
     text = "\n".join(estimate(topology(), {}, NOW).text_lines())
-    assert f"show quiz: at least {SHOW:.2f} more (for 2.5 h; " in text
+    assert f"show quiz: about {SHOW:.2f} more (for 2.5 h; " in text
 
 
 def test_spot_members_and_other_families_have_their_own_quotas():

@@ -184,9 +184,24 @@ def test_the_calendar_of_fixed_collectors_says_that_their_cluster_is_parked(caps
     assert found["parked"] and found["shows"]
 
 
+@pytest.mark.parametrize(
+    ("size", "region", "dollars"),
+    [
+        ("c6i.large", "eu-central-1", 0.097),  # the table has 0.1067, for a dedicated instance
+        ("c6i.xlarge", "eu-central-1", 0.194),  # the table has 0
+        ("c6a.large", "eu-central-1", 0.0873),
+        ("m6i.large", "eu-central-1", 0.115),
+        ("m6i.xlarge", "us-east-1", 0.192),
+        ("c7g.large", "us-east-1", 0.0725),
+    ],
+)
+def test_a_price_is_that_of_a_shared_instance(size, region, dollars) -> None:
+    assert price(size, region).per_hour == dollars
+
+
 def test_a_price_has_a_source_and_a_missing_one_is_unknown() -> None:
     assert "libcloud" in str(price("c6i.large", "eu-central-1")) and ", 20" in str(price("c6i.large", "eu-central-1"))
-    assert price("c6i.large", "eu-west-1").per_hour is None  # nought in the table
+    assert price("c6i.metal", "eu-central-1").per_hour is None  # nought in the table
     found = cost(["c6i.large", "z9.huge", "z9.huge"], "eu-central-1")
     assert (found.per_hour, found.unknown) == (price("c6i.large", "eu-central-1").per_hour, ("z9.huge",))
 

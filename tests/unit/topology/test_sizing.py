@@ -94,7 +94,7 @@ def test_the_readme_has_the_costs_of_the_recommended_topology():
     del ec2["operators"]
     [price] = re.findall(r"at (\S+) US dollars", (REPO / "README.md").read_text())
     costs = estimate(parse(yaml.safe_dump(ec2), "t.yml"), {}, NOW)
-    assert f"show quiz: at least {price} more" in "".join(costs.text_lines())
+    assert f"show quiz: about {price} more" in "".join(costs.text_lines())
     assert costs.to_json()["idle_per_hour"] * 24 * 30 > 1000
     assert f"reservation at {costs.to_json()['reservations']['quiz']['cost']}." in (REPO / "README.md").read_text()
 

@@ -114,7 +114,7 @@ class Costs:
         sums = self.to_json()
 
         def money(dollars: float | None, more: float = 0) -> str:
-            return "unknown" if dollars is None else f"{'at least ' if sums['unknown'] else ''}{dollars + more:,.2f}"
+            return "unknown" if dollars is None else f"{'about ' if sums['unknown'] else ''}{dollars + more:,.2f}"
 
         for show in self.shows:
             groups = ", ".join(f"{count} in group {name}" for name, count in show.members.items()) or "no group grows"

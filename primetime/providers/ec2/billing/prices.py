@@ -7,6 +7,7 @@ only machines. A price that is in neither is unknown, except that of a reserved 
 from __future__ import annotations
 
 import json
+import re
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -123,9 +124,35 @@ def price(thing: str, region: str) -> Price:
     if thing == RESERVED_UNIT:
         return Price(thing, region, 0.006, "assumed to be the price of a used unit", "2027-01-02")
     table = _table()
-    found = table["compute"]["ec2_linux"].get(thing, {}).get(region) or None  # an entry of 0 means unknown
     date = datetime.fromtimestamp(int(table["updated"]), UTC).date().isoformat()
-    return Price(thing, region, float(found) if found else None, table["source"], date)
+    return Price(thing, region, _look_up(thing, region), table["source"], date)
+
+
+@cache
+def _look_up(instance_type: str, region: str) -> float | None:
+    """The price in libcloud's table, corrected where the type's family allows that.
+
+    The table is made without regard to tenancy, so many entries are 0, or the higher price of a dedicated instance.
+    In the families c, m and r, all sizes cost the same per core. The lowest such rate is that of a shared instance.
+    """
+    machines = _table()["compute"]["ec2_linux"]
+    if instance_type not in machines:
+        return None
+    family = instance_type.partition(".")[0]
+    if not (re.match(r"[cmr]\d", family) and _count_cores(instance_type)):
+        return float(machines[instance_type].get(region, 0)) or None
+    siblings = [name for name in machines if name.startswith(f"{family}.") and _count_cores(name)]
+    rates = [machines[name].get(region, 0) / _count_cores(name) for name in siblings]
+    rate: float = min(filter(None, rates), default=0)
+    return round(rate * _count_cores(instance_type), 6) or None
+
+
+def _count_cores(instance_type: str) -> int:
+    """The vCPUs that the name of a size stands for; 0 for others, such as `metal`."""
+    size = instance_type.partition(".")[2]
+    if multiple := re.fullmatch(r"(\d*)xlarge", size):
+        return 4 * int(multiple[1] or 1)
+    return {"medium": 1, "large": 2}.get(size, 0)
 
 
 def prices(things: Iterable[str], region: str) -> list[Price]:
