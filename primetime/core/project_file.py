@@ -40,6 +40,8 @@ def read() -> dict[str, Any]:
         content = tomllib.loads(decoded(inputs.read_bytes(file, "a TOML file"), str(file)))
     except tomllib.TOMLDecodeError as error:
         raise UsageError(f"{file}: invalid TOML: {error}", hint='write lines like topology = "demo"') from None
+    except RecursionError:
+        raise UsageError(f"{file}: lists or tables are nested too deeply", hint=_examples()) from None
     for key, value in content.items():
         if key == "bundle":
             if not isinstance(value, list) or not all(isinstance(each, str) and each.strip("!") for each in value):

@@ -17,18 +17,28 @@ _DEEP = 50
 _TOO_DEEP = 500  # for the slow parser's recursion
 
 
+class TooDeep(yaml.YAMLError, RecursionError):
+    """Every reader of YAML handles this error, because it is a YAMLError."""
+
+    def __init__(self) -> None:
+        super().__init__("lists or mappings are nested too deeply")
+
+
 def load(text: str) -> Any:
-    """The data of a document; None if it is empty. Raises yaml.YAMLError, ValueError and RecursionError."""
+    """The data of a document; None if it is empty. Raises yaml.YAMLError and ValueError."""
     return construct(compose(text))
 
 
 def construct(root: yaml.Node | None) -> Any:
     """The data of a node. It also resolves `<<` in the nodes."""
-    return yaml.constructor.SafeConstructor().construct_document(root) if root else None
+    try:
+        return yaml.constructor.SafeConstructor().construct_document(root) if root else None
+    except RecursionError:  # a long chain of `<<`
+        raise TooDeep from None
 
 
 def compose(text: str, name: str = UNNAMED) -> yaml.Node | None:
-    """The root node, whose marks have `name`. Raises yaml.YAMLError and RecursionError."""
+    """The root node, whose marks have `name`. Raises yaml.YAMLError."""
     if _estimate_depth(text) >= _DEEP:
         _limit_depth(text)
         return _compose_with(yaml.SafeLoader, text, name)
@@ -46,7 +56,10 @@ def compose(text: str, name: str = UNNAMED) -> yaml.Node | None:
 def _compose_with(loader: Any, text: str, name: str) -> yaml.Node | None:
     stream = io.StringIO(text)
     stream.name = name
-    root: yaml.Node | None = yaml.compose(stream, loader)
+    try:
+        root: yaml.Node | None = yaml.compose(stream, loader)
+    except RecursionError:
+        raise TooDeep from None
     return root
 
 
@@ -60,13 +73,15 @@ def _estimate_depth(text: str) -> int:
 
 
 def _limit_depth(text: str) -> None:
-    """Raise the RecursionError for which the slow parser would need seconds. libyaml's events need no recursion."""
+    """Raise the error for which the slow parser would need seconds. libyaml's events need no recursion."""
     level = 0
     try:
         for event in yaml.parse(text, _FAST):
             level += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
             if level > _TOO_DEEP:
-                raise RecursionError
+                raise TooDeep
+    except TooDeep:
+        raise
     except yaml.YAMLError as error:  # the slow parser words the other errors
         if "nesting depth" in str(error):  # newer versions of libyaml have their own limit
-            raise RecursionError from error
+            raise TooDeep from error

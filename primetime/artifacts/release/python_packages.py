@@ -131,7 +131,7 @@ def read_toml(path: Path) -> Table:
         return {}
     try:
         return tomllib.loads(read_text(path, "a TOML file"))
-    except ValueError as error:
+    except (ValueError, RecursionError) as error:
         raise UsageError(f"{path} is not TOML: {error}", hint="correct it") from None
 
 

@@ -65,7 +65,7 @@ class Commits:
         try:
             read = partial(self._read, self._file.parent, commit)
             return topology_values(inheritance.read_data(self._file.name, read))
-        except (yaml.YAMLError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
+        except (yaml.YAMLError, ValueError, TypeError, KeyError, AttributeError):
             return {}
 
     def _read(self, folder: Path, commit: str, name: str) -> str:

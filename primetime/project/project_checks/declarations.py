@@ -20,7 +20,7 @@ from primetime.core.files import source_files
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
 from primetime.core.suggestions import suggestion
 from primetime.inventory import standing_notes
-from primetime.project.project_checks import operation_calls, own_alerts, own_secrets, role_checks
+from primetime.project.project_checks import aws_names, operation_calls, own_alerts, own_secrets, role_checks
 from primetime.project.role_matrix import hosts
 from primetime.rolespec import alerts, group_files, project_packages, project_variables, role_folders, unread_settings
 from primetime.rolespec.built_in import BUILT_IN
@@ -28,6 +28,7 @@ from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import from_data, problems, settings_classes
 from primetime.topology import Topology, idle_settings, load, logs, own_names, path_of
+from primetime.topology.parsing import inheritance, yaml_source
 from primetime.topology.shows import needed_hosts
 from primetime.verify import check_files, collect, drift
 
@@ -230,6 +231,7 @@ def _topologies(findings: Findings, named: str | None) -> None:
                 )
             findings.warnings += [f"{file}: {problem}" for problem in _jenkins_warnings(topology)]
             findings.warnings += own_secrets.warnings(topology)
+            _aws_names(findings, topology)
             findings.notes += own_secrets.notes(topology)
             for lone in topology.lone_roles:
                 (findings.problems if lone.strands_events else findings.warnings).append(str(lone.problem))
@@ -239,6 +241,16 @@ def _topologies(findings: Findings, named: str | None) -> None:
             findings.notes += () if is_example else _notes(topology)
             findings.providers[file.stem] = topology.provider
             topology.require_no_conflicts()
+
+
+def _aws_names(findings: Findings, topology: Topology) -> None:
+    if "region" not in topology.text:
+        return
+    source = inheritance.source(yaml_source.read(Path(topology.file)), topology.file)
+    for problem, may_be_new in aws_names.find_unknown(source):
+        found = findings.warnings if may_be_new else findings.problems
+        if str(problem) not in found:  # several files may inherit it
+            found.append(str(problem))
 
 
 def _notes(topology: Topology) -> Iterator[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -34,7 +35,7 @@ class Source:
         """`file:line:column` of the value at `path`, or else of the last existing key on the way."""
         node, mark = self.root, None
         for step in path:
-            key, value = _step(node, step)
+            key, value = self._step(node, step)
             if value is None:
                 break
             node, mark = value, (value if step == path[-1] else key or value).start_mark
@@ -44,14 +45,14 @@ class Source:
         """The value at `path` exactly as written: `500.000`, where `data` has 500.0; empty for a list."""
         node = self.root
         for step in path:
-            _, node = _step(node, step)
+            _, node = self._step(node, step)
         return str(node.value) if isinstance(node, yaml.ScalarNode) else ""
 
     def key(self, *path: str | int) -> str:
         """`file:line:column` of the last key of `path`."""
         node, mark = self.root, None
         for step in path:
-            key, node = _step(node, step)
+            key, node = self._step(node, step)
             mark = key.start_mark if key else mark
         return self._place(mark)
 
@@ -61,14 +62,20 @@ class Source:
             return f"{self.where}:1:1"
         return f"{self.where if mark.name == yaml_text.UNNAMED else mark.name}{_position(mark)}"
 
+    def _step(self, node: yaml.Node | None, step: str | int) -> tuple[yaml.Node | None, yaml.Node | None]:
+        """(key, value) one step down. The last match counts, because merged keys (`<<`) come first."""
+        if isinstance(node, yaml.MappingNode):
+            if node not in self._pairs:
+                self._pairs[node] = {key.value: (key, value) for key, value in node.value}
+            return self._pairs[node].get(step, (None, None))
+        if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
+            return None, node.value[step]
+        return None, None
 
-def _step(node: yaml.Node | None, step: str | int) -> tuple[yaml.Node | None, yaml.Node | None]:
-    """(key, value) one step down. The last match counts, because merged keys (`<<`) come first."""
-    if isinstance(node, yaml.MappingNode):
-        return next((pair for pair in reversed(node.value) if pair[0].value == step), (None, None))
-    if isinstance(node, yaml.SequenceNode) and isinstance(step, int) and step < len(node.value):
-        return None, node.value[step]
-    return None, None
+    @cached_property
+    def _pairs(self) -> dict[yaml.Node, dict[str | int, tuple[yaml.Node, yaml.Node]]]:
+        """The index of each mapping that was searched, so that reading all of its keys takes linear time."""
+        return {}
 
 
 def read(path: Path) -> str:
@@ -92,10 +99,10 @@ def source(text: str, where: str, *, named: bool = False) -> Source:
             _limit_aliases(root, where)
         _warn_of_cut_texts(root, where, text)
         return Source(where, yaml_text.construct(root), root)
-    except yaml.YAMLError as error:
-        raise UsageError(prefixed(f"{where}", _not_yaml(error, text))) from error
     except RecursionError as error:
         raise UsageError(f"{where}: lists or mappings are nested too deeply: a topology has four levels") from error
+    except yaml.YAMLError as error:
+        raise UsageError(prefixed(f"{where}", _not_yaml(error, text))) from error
     except ValueError as error:  # for example an impossible date
         reason, hint = str(error), "write it in quotes"
         if reason.startswith(("day ", "month ")):
