@@ -36,8 +36,8 @@ def take(
     if connect:
         try:
             with connect() as postgres:
-                friends = pieces.store(without(erased, FRIENDS, "", _friends(postgres)))
-                rundown = list(_rundown(postgres, erased))
+                friends = pieces.store(without(erased, FRIENDS, "", read_friends(postgres)))
+                rundown = list(read_rundowns(postgres, erased))
         except (PrimetimeError, psycopg.Error) as error:
             warnings.append(f"friends and rundowns are those of the last backup, because the warehouse failed: {error}")
         else:
@@ -52,14 +52,14 @@ def take(
     return {table: pieces.store(cells_before(table)) for table in before}, warnings
 
 
-def _friends(postgres: psycopg.Connection[Any]) -> Iterator[StoredCell]:
+def read_friends(postgres: psycopg.Connection[Any]) -> Iterator[StoredCell]:
     with postgres.transaction(), postgres.cursor("friends") as cursor:
         cursor.itersize = 10_000
         for viewer, friend in cursor.execute("SELECT viewer, friend FROM friends ORDER BY 1, 2"):
             yield viewer.encode(), friend.encode(), b"", 0
 
 
-def _rundown(postgres: psycopg.Connection[Any], erased: Erasures) -> Iterator[StoredCell]:
+def read_rundowns(postgres: psycopg.Connection[Any], erased: Erasures) -> Iterator[StoredCell]:
     """A rundown has no time. It gets one after its show's last deletion, so that only a later deletion erases it."""
     for show, from_ms, to_ms, part in postgres.execute("SELECT show_id, from_ms, to_ms, part FROM rundown"):
         at_ms = erased.shows.get(show, -1) + 1

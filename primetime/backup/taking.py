@@ -41,6 +41,7 @@ from primetime.storage.tables.ledger import MERGED, read_merged
 from primetime.storage.tables.segment_ranges import SegmentRanges
 
 _STORED = b"stored:"
+NOTES = (given_up_spools, given_up_events)  # parts that are read from several tables
 
 
 class Shrunk(NotAsDeclared):
@@ -146,7 +147,7 @@ class Run:
         tables["deadletters"] = self._store("deadletters", "", letters, last.tables.get("deadletters"))
         shows = self._shows(states, former_states, progress)
         tables |= self._polls(states)
-        for kind in (given_up_spools, given_up_events):
+        for kind in NOTES:
             if given_up := kind.read_cells(self._hbase):
                 tables[kind.PART] = self._pieces.store(given_up, "")
         warehouse, warnings = imported.take(

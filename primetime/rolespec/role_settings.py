@@ -39,6 +39,8 @@ class RoleSettings:
     secrets: ClassVar[tuple[Secret, ...]] = ()
     sysctls: ClassVar[Mapping[str, int]] = {}  # kernel settings of its hosts
     data_dirs: ClassVar[tuple[str, ...]] = ()  # data folders, which go on the persistent disk if there is one
+    # patterns of derived or temporary files and folders. Any other file in its folders is an only copy
+    replaceable_files: ClassVar[tuple[str, ...]] = ()
     log_files: ClassVar[Mapping[str, Mapping[str, Any]]] = {}  # for the log store, as in `logs_sender_files`
     heap_weight: ClassVar[int] = 0  # share of the host's memory, for a JVM
     reserved_mb: ClassVar[int] = 0  # memory that the host's JVMs cannot use

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import cached_property, partial
 
 from primetime.converge.removal import drains, record
 from primetime.converge.removal.record import SPOOL_ROLES, Record
@@ -19,13 +20,14 @@ from primetime.inventory import backup_places, only_copies, protection, unstarte
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import STOPPED, Inventory, NoHostUp
 from primetime.inventory.only_copies import OnlyCopy
-from primetime.machines.maintenance import last_lines
-from primetime.machines.maintenance.lost_data import LostData, unknown_data
+from primetime.machines.maintenance import filled_folders, last_lines
+from primetime.machines.maintenance.lost_data import list_losses, may_write_anywhere, unknown_data
 from primetime.providers.base import DownOptions, Provider
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import role
+from primetime.rolespec.settings import data_dirs
 from primetime.topology import NodeSpec, Topology, advice
-from primetime.workflows import unsaved_events
+from primetime.workflows import unsaved_events, unsaved_tables
 
 AT_ONCE = 32
 OPEN_REQUESTS_S = 3.0  # longer than the collector's own deadline
@@ -34,8 +36,9 @@ POLL_S = 1.0
 _PROCESS_DRAIN_FLAG = "collector/draining"  # roles/collector/process.py
 _SHIPPER = "primetime-shipper"
 _STORE = ("hdfs_namenode", "hdfs_datanode", "hbase_regionserver")
-# The other built-in roles have only data about the cluster itself, or data that follows from its events.
-_WITH_OWN_FILES = ("jenkins",)
+# Roles whose `data_dirs` are not searched for files: their services are asked, or they only describe the cluster.
+_ASKED = (*_STORE, "hdfs_journalnode", "warehouse")
+_ABOUT_THE_CLUSTER = ("monitoring", "logs_store")
 
 
 def confirm_deletion(
@@ -124,7 +127,7 @@ class _Cluster:
 
     def list_only_copies(self, saves: bool) -> list[OnlyCopy]:
         """With `saves`, the last events and log lines are brought to their places first."""
-        on_hosts = [*self.list_events(saves), *self.list_files(), *self._find_log_lines(saves)]
+        on_hosts = [*self.list_events(saves), *self._find_left_out(), *self.list_files(), *self._find_log_lines(saves)]
         return [*on_hosts, *self.provider.list_only_copies()]
 
     def list_events(self, saves: bool) -> list[OnlyCopy]:
@@ -178,12 +181,15 @@ class _Cluster:
 
     def _may_have_data(self, node: NodeSpec) -> bool:
         """For a host that cannot be asked. An undeclared one has no known roles."""
-        holding = [*_STORE, *_WITH_OWN_FILES]
+        holding = ["logs_sender", "logs_store"] if self._has_lasting_logs() else []
         if not self._keeps_spool(node):
             holding += SPOOL_ROLES
-        if self._has_lasting_logs():
-            holding += ("logs_sender", "logs_store")
-        return not node.groups or any(group in holding or not is_built_in(group) for group in node.groups)
+        if node.name not in self.inventory.members:  # any member may be replaced unasked, with its files
+            holding += filter(may_write_anywhere, node.groups)
+        if not node.groups or any(group in holding or not is_built_in(group) for group in node.groups):
+            return True
+        skipped = [*data_dirs(_ABOUT_THE_CLUSTER), *filled_folders.list_replaceable(node.groups)]
+        return bool(set(_STORE) & set(node.groups) or filled_folders.list_folders(Record(), node.groups, skipped))
 
     def _find_waiting_events(self, saves: bool) -> list[OnlyCopy]:
         names = [node.name for node in self._answering("base") if not self._keeps_spool(node)]
@@ -235,10 +241,10 @@ class _Cluster:
         return state.strip() in ("inactive", "failed")
 
     def _find_stored_events(self, saves: bool) -> list[OnlyCopy]:
-        if not (self.inventory.topology.in_group("hbase_regionserver") and self._has_store_worked()):
+        if not self._stores:
             return []
-        self.reporter.progress("looking for stored events that no backup has")
-        lacking = unsaved_events.find_stored(self.inventory)
+        self.reporter.progress("looking for stored data that no backup has")
+        lacking = unsaved_tables.find_unsaved(self.inventory, self._stores)
         topology = self.provider.topology
         for address, region in _outside_backups(topology).items() if lacking and saves else ():
             from primetime.workflows import backup  # imported late: slow
@@ -249,24 +255,37 @@ class _Cluster:
                 notices.send(f"warning: the last backup to {address} has failed: {error}")
             else:
                 self.reporter.print(f"took a backup to {address}")
-                lacking = unsaved_events.find_stored(self.inventory)
+                lacking = unsaved_tables.find_unsaved(self.inventory, self._stores)
         return lacking
 
-    def _has_store_worked(self) -> bool:
-        """False if no host of the store answers, or if its first converge has ended before HDFS began."""
-        nodes = self._answering(*_STORE)
+    def _find_left_out(self) -> list[OnlyCopy]:
+        return unsaved_tables.find_left_out(self.inventory, self._stores)
+
+    @cached_property
+    def _stores(self) -> set[str]:
+        """The groups to ask. None has data if its hosts' first converge has ended before it began."""
+        nodes = self._answering(*_ASKED)
         hosts = [node for node in nodes if not self.inventory.processes(node.name)]
         started = unstarted.left_out(nodes, unstarted.of_nodes(hosts, self.inventory.host))
-        return any(group in _STORE for node in started for group in node.groups)
+        groups = {group for node in started for group in node.groups}
+        stores = groups & {unsaved_tables.WAREHOUSE}
+        if groups.intersection(_STORE) and self.inventory.topology.in_group(unsaved_tables.HBASE):
+            stores.add(unsaved_tables.HBASE)
+        if hosts and unsaved_tables.HDFS in groups:  # processes have no HDFS
+            stores.add(unsaved_tables.HDFS)
+        return stores
 
     def list_files(self) -> list[OnlyCopy]:
         answering = [node for node in self._answering("base") if not self.inventory.processes(node.name)]
-        nothing_stays = replace(self.provider.topology, nodes=())
+        is_guest = locator_of(self.provider.topology).keeps_disks
 
         def find(node: NodeSpec) -> list[OnlyCopy]:
-            losses = LostData(nothing_stays, [node], self.records, self.inventory.host).losses
-            own = [loss for loss in losses if loss.group in _WITH_OWN_FILES or not is_built_in(loss.group)]
-            return [loss.as_only_copy() for loss in own]
+            record = self.records[node.name]
+            asked = [group for group in _ASKED if group != "warehouse" or group in node.groups]
+            skipped = data_dirs([*asked, *_ABOUT_THE_CLUSTER])
+            connect = partial(self.inventory.host, node.name)
+            filled = filled_folders.find(connect, record, node.groups, skipped, is_guest=is_guest)
+            return [loss.as_only_copy() for loss in list_losses(node.name, record, filled)]
 
         return [copy for copies in in_parallel(find, answering, AT_ONCE) for copy in copies]
 

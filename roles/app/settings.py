@@ -10,6 +10,7 @@ _PROCESS_NAME = {
     "pattern": r"(?!(web|release|build)$)[A-Za-z0-9_][\w-]{0,39}",
     "like": "a worker's name in the Procfile",
 }
+_RELEASES = ("/srv/app", "/var/lib/primetime-app")  # a deploy brings them back
 
 
 @dataclass(frozen=True)
@@ -17,6 +18,7 @@ class AppProcess(RoleSettings):
     """A process of the app, in two slots behind a proxy on the same host. The defaults are those of `web`."""
 
     packages: ClassVar[tuple[str, ...]] = ("haproxy", "python3")
+    replaceable_files: ClassVar[tuple[str, ...]] = _RELEASES
     sysctls: ClassVar[Mapping[str, int]] = {"net.core.somaxconn": 4096, "net.ipv4.tcp_max_syn_backlog": 4096}
 
     port: int = 8100  # port for visitors
@@ -120,6 +122,7 @@ class AppPlainProcess(RoleSettings):
 
     group: ClassVar[str] = "app_process"
     services: ClassVar[tuple[str, ...]] = ("primetime-app-process",)
+    replaceable_files: ClassVar[tuple[str, ...]] = _RELEASES
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     needed_for_votes: ClassVar[bool] = False
     validate_settings: ClassVar[Mapping[str, Any]] = {"app_process_name": "clock"}

@@ -55,6 +55,7 @@ class HbaseMaster(RoleSettings):
 
     group: ClassVar[str] = "hbase_master"
     services: ClassVar[tuple[str, ...]] = ("primetime-hbase-master",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/hbase",)  # its tables are in HDFS
     needs: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs_namenode", "hdfs_datanode")
     heap_weight: ClassVar[int] = 3
     validated_with: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs/namenode", "hdfs/datanode")
@@ -80,6 +81,7 @@ class HbaseRegionserver(RoleSettings):
 
     group: ClassVar[str] = "hbase_regionserver"
     services: ClassVar[tuple[str, ...]] = ("primetime-hbase-regionserver",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/hbase",)  # its tables are in HDFS
     sysctls: ClassVar[Mapping[str, int]] = {"vm.swappiness": 1}  # with a swapped heap, garbage collections take seconds
     needs: ClassVar[tuple[str, ...]] = ("zookeeper", "hdfs_namenode", "hdfs_datanode", "hbase_master")
     heap_weight: ClassVar[int] = 16
@@ -114,6 +116,7 @@ class HbaseThrift(RoleSettings):
 
     group: ClassVar[str] = "hbase_thrift"
     services: ClassVar[tuple[str, ...]] = ("primetime-hbase-thrift",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/hbase",)  # its tables are in HDFS
     needs: ClassVar[tuple[str, ...]] = ("zookeeper", "hbase_master", "hbase_regionserver")
     heap_weight: ClassVar[int] = 4
 

@@ -47,6 +47,7 @@ class LogsSender(RoleSettings):
     watches: ClassVar[str] = "base"
     watched_for: ClassVar[str] = "logs/store"
     services: ClassVar[tuple[str, ...]] = ("primetime-logs-sender",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-logs-sender",)  # its position
     packages: ClassVar[tuple[str, ...]] = ("python3",)
     needed_for_votes: ClassVar[bool] = False
 

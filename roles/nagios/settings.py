@@ -14,6 +14,7 @@ class Nagios(RoleSettings):
 
     group: ClassVar[str] = "nagios"
     services: ClassVar[tuple[str, ...]] = ("primetime-nagios", "primetime-nagios-web")
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/nagios*",)  # of the stopped package
     packages: ClassVar[tuple[str, ...]] = (
         "nagios4-core",
         "nagios4-cgi",

@@ -28,6 +28,7 @@ class Redis(RoleSettings):
     # to rewrite its file, Redis forks; without this, the kernel refuses that unless twice the memory is free
     sysctls: ClassVar[Mapping[str, int]] = {"vm.overcommit_memory": 1}
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-redis",)
+    replaceable_files: ClassVar[tuple[str, ...]] = (*data_dirs, "/var/lib/redis")  # counts follow from events
     reserved_mb: ClassVar[int] = 224  # on a host with JVMs
     SYSTEM_MB: ClassVar[int] = 32  # for systemd, sshd and journald
     validated_with: ClassVar[tuple[str, ...]] = ("redis",)  # without a Sentinel
@@ -79,6 +80,7 @@ class RedisSentinel(RoleSettings):
 
     group: ClassVar[str] = "redis_sentinel"
     services: ClassVar[tuple[str, ...]] = ("primetime-redis-sentinel",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-redis-sentinel", "/var/lib/redis")
     packages: ClassVar[tuple[str, ...]] = ("redis-server",)
     needs: ClassVar[tuple[str, ...]] = ("redis",)
     quorum: ClassVar[bool] = True

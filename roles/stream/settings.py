@@ -18,6 +18,7 @@ class Stream(RoleSettings):
     needs: ClassVar[tuple[str, ...]] = ("collector",)
     needs_on_host: ClassVar[tuple[str, ...]] = ("collector",)  # it posts to the address of its own host
     data_dirs: ClassVar[tuple[str, ...]] = (FOLDER,)
+    replaceable_files: ClassVar[tuple[str, ...]] = data_dirs  # without checkpoints, it reads again
     single: ClassVar[bool] = True  # two would read all events twice
     secrets: ClassVar[tuple[Secret, ...]] = (
         Secret(

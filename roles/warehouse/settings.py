@@ -11,13 +11,14 @@ ROTATION_EFFECT = "the next converge loads it into PostgreSQL, without a restart
 
 @dataclass(frozen=True)
 class Warehouse(RoleSettings):
-    """Events of recent shows in PostgreSQL. It never has the only copy of any data."""
+    """Events of recent shows in PostgreSQL. It never has the only copy of an event."""
 
     group: ClassVar[str] = "warehouse"
     services: ClassVar[tuple[str, ...]] = ("primetime-warehouse",)
     probe: ClassVar[str] = "\0\0\0\x08\x04\xd2\x16\x2f"  # PostgreSQL's SSLRequest
     packages: ClassVar[tuple[str, ...]] = ("postgresql",)
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-warehouse",)
+    replaceable_files: ClassVar[tuple[str, ...]] = ("/var/lib/postgresql",)  # of the stopped package
     reserved_mb: ClassVar[int] = 320  # on a host with JVMs
     single: ClassVar[bool] = True
     SYSTEM_MB: ClassVar[int] = 64  # for systemd, sshd and journald
@@ -119,6 +120,7 @@ class WarehouseAudience(RoleSettings):
     packages: ClassVar[tuple[str, ...]] = ("python3", "tzdata")
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = {"jammy": ("python3.11", "tzdata")}
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/primetime-shows",)
+    replaceable_files: ClassVar[tuple[str, ...]] = data_dirs  # they follow from the stored events
     needed_for_votes: ClassVar[bool] = False
 
     secrets: ClassVar[tuple[Secret, ...]] = (

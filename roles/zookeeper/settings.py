@@ -19,6 +19,7 @@ class Zookeeper(RoleSettings):
     packages_on: ClassVar[Mapping[str, tuple[str, ...]]] = java_settings.PACKAGES_ON
     heap_weight: ClassVar[int] = 1
     data_dirs: ClassVar[tuple[str, ...]] = ("/var/lib/zookeeper",)
+    replaceable_files: ClassVar[tuple[str, ...]] = data_dirs  # HBase and HDFS write it again
     quorum: ClassVar[bool] = True
     validate_memory_mb: ClassVar[int] = 512
 

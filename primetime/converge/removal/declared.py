@@ -9,6 +9,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from pyinfra.api.host import Host
@@ -55,7 +56,7 @@ class Declarations:
     managed_units: set[str] = field(default_factory=set)  # the units that an operation starts or stops
     mentioned: set[str] = field(default_factory=set)  # the paths and users that any operation has, even as absent
     lasting: dict[str, list[str]] = field(default_factory=dict)  # as `Record.lasting`; the key of other code is empty
-    written: set[str] = field(default_factory=set)  # the files that a project's operations write or copy
+    tars: dict[str, Path] = field(default_factory=dict)  # folder → the file that a project unpacks into it
 
 
 def declarations_of(state: State, host: Host, before: Record, query: Callable[[str], str]) -> Declarations:
@@ -86,7 +87,8 @@ def declarations_of(state: State, host: Host, before: Record, query: Callable[[s
             copied = folders.copied_names(name, arguments, partial(state.locate, op_hash))
             if copied and resources.paths:
                 declared.contents.setdefault(resources.paths[0], []).extend(copied)
-            declared.written.update(_written_files(function, arguments, copied))
+            if copied and function == "unpack_tar":
+                declared.tars[posixpath.normpath(str(arguments["into"]))] = state.locate(op_hash, str(arguments["tar"]))
         if not resources:
             _add_lasting(declared, state, host, op_hash)
         if group:
@@ -100,14 +102,6 @@ def declarations_of(state: State, host: Host, before: Record, query: Callable[[s
     _drop_foreign_users(declared, before, query)
     declared.own_folders = _own_folders(declared, before, paths_by_function, query)
     return declared
-
-
-def _written_files(function: str, arguments: Mapping[str, Any], copied: Iterable[str]) -> list[str]:
-    """The files whose whole content one operation provides. `copied` has the names that it creates in its folder."""
-    target = posixpath.normpath(str(arguments.get(_PATH_ARGUMENT.get(function, "dest"))))
-    if function in _FILE_OPERATIONS:
-        return [target]
-    return [f"{target}/{name}" for name in copied if not name.endswith("/")]
 
 
 def _add_operation(declared: Declarations, function: str, arguments: Mapping[str, Any], resources: Resources) -> None:

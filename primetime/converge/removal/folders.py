@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shlex
 import tarfile
@@ -30,6 +31,16 @@ def _unpacked_names(tar: tarfile.TarFile) -> list[str]:
     is_folder |= {parent: True for path in is_folder for parent in path.parents}
     inside = [path for path in is_folder if path.parts and ".." not in path.parts]
     return [f"{path}/" if is_folder[path] else str(path) for path in inside]
+
+
+def read_digests(tar: Path) -> dict[str, str]:
+    """The SHA-256 of each file in a tar, by its name."""
+    digests = {}
+    with tarfile.open(tar) as archive:
+        for member in archive:
+            if not member.issym() and (file := archive.extractfile(member)):
+                digests[str(PurePosixPath(member.name.lstrip("/")))] = hashlib.sha256(file.read()).hexdigest()
+    return digests
 
 
 def _synced_names(source: Path, arguments: Mapping[str, Any]) -> Iterator[str]:

@@ -107,6 +107,16 @@ def remove(keys: Sequence[str], stops: bool) -> None:
             on_host.start(service, command, [])
 
 
+def list_written_files() -> dict[str, tuple[str, str]]:
+    """For each file that a project has written, its role and the SHA-256 that a converge has left it with."""
+    files = [item for item in _load().values() if item["kind"] == FILE and item["proof"]]
+    return {
+        item["place"]: (item["group"], item["proof"].partition(" ")[0])
+        for item in files
+        if not item["proof"].startswith("link to ")
+    }
+
+
 def _judge(item: Item) -> str:
     present = _observe(item)
     if not present:

@@ -157,7 +157,7 @@ class Removals:
         if self._stored[host] == content.text():
             return ""
         with suppress(OSError):
-            if content.contents:
+            if content.contents or content.unpacked:
                 command = record.WRITE_INPUT_COMMAND
                 stdin = content.text()
             else:

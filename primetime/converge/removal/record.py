@@ -67,7 +67,7 @@ class Record:
     services: tuple[str, ...] = ()  # the units in the roles' `services`
     links: Mapping[str, str] = field(default_factory=dict)  # link in `paths`, outside of our folders → its target
     lasting: Mapping[str, list[str]] = field(default_factory=dict)  # a project's role → its effects, as in lasting.py
-    written: tuple[str, ...] = ()  # the files that a project's operations have put into folders of data
+    unpacked: Mapping[str, str] = field(default_factory=dict)  # a project's file from a tar, in `data` → its SHA-256
     is_new: bool = False  # no converge has gone through all of the host's roles yet
 
     def all_resources(self) -> tuple[Resources, ...]:
@@ -75,7 +75,7 @@ class Record:
         return (*self.roles.values(), *self.left.values())
 
     def text(self) -> str:
-        optional = ("contents", "secrets", "folders", "services", "links", "lasting", "written", "is_new")
+        optional = ("contents", "secrets", "folders", "services", "links", "lasting", "unpacked", "is_new")
         fields = {name: value for name, value in asdict(self).items() if value or name not in optional}
         return json.dumps({"format": FORMAT, **fields})
 
@@ -99,7 +99,7 @@ def parse(output: str, host: str, groups: Collection[str], settings: Mapping[str
             services=tuple(content.get("services", ())),
             links=dict(content.get("links", {})),
             lasting=dict(content.get("lasting", {})),
-            written=tuple(content.get("written", ())),
+            unpacked=dict(content.get("unpacked", {})),
             is_new=bool(content.get("is_new")),
         )
     except (IndexError, ValueError, KeyError, TypeError):

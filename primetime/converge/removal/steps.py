@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from primetime.converge.put_back.kept_files import FOLDER as KEPT
-from primetime.converge.removal import drains, lasting, members, ownership, refusals, replaced, store_ports
+from primetime.converge.removal import drains, folders, lasting, members, ownership, refusals, replaced, store_ports
 from primetime.converge.removal.declared import OWN_PREFIXES, Declarations
 from primetime.converge.removal.deletion_command import DeletionCommand, Removal
 from primetime.converge.removal.record import UNITS, Record, Resources, contains_any, is_within_any
@@ -85,7 +85,7 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
     paths_of_roles = {path for resources in roles.values() for path in resources.paths}
     links = {path: target for path, target in before.links.items() if path not in declared.everything.paths}
     links |= {path: target for path, target in declared.links.items() if path in paths_of_roles}
-    folders = {**before.folders, **declared.own_folders}
+    kinds = {**before.folders, **declared.own_folders}
     return Record(
         roles=roles,
         left={group: resources for group, resources in before.left.items() if group not in declared.roles},
@@ -93,17 +93,22 @@ def extended_record(inventory: Inventory, node: NodeSpec, before: Record, declar
         ports=store_ports.declared(inventory, node),
         contents=_contents(roles, before.contents, declared.contents),
         secrets=tuple(sorted({*before.secrets, *declared.secrets})),
-        folders=dict(sorted(folders.items())),
+        folders=dict(sorted(kinds.items())),
         services=tuple(sorted({*before.services, *declared.services})),
         links=links,
         lasting=_lasting(before, declared),
-        written=_written(roles.values(), {*before.written, *declared.written}),
+        unpacked=_unpacked(roles.values(), before.unpacked, declared.tars),
     )
 
 
-def _written(roles: Iterable[Resources], files: Iterable[str]) -> tuple[str, ...]:
-    folders = [path for resources in roles for path in resources.data]
-    return tuple(sorted(path for path in files if is_within_any(path, folders)))
+def _unpacked(roles: Iterable[Resources], before: Mapping[str, str], tars: Mapping[str, Path]) -> dict[str, str]:
+    """The digests of the files that tars have put into folders of data. Other files have theirs in their items."""
+    data = [path for resources in roles for path in resources.data]
+    digests = {path: digest for path, digest in before.items() if is_within_any(path, data)}
+    for folder, tar in tars.items():
+        if is_within_any(folder, data) and not contains_any(folder, before):  # a folder is unpacked only once
+            digests |= {f"{folder}/{name}": digest for name, digest in folders.read_digests(tar).items()}
+    return dict(sorted(digests.items()))
 
 
 def _lasting(before: Record, declared: Declarations) -> dict[str, list[str]]:

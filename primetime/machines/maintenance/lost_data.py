@@ -4,22 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 
-from primetime.converge.removal.record import SPOOL_ROLES, Record, Resources
+from primetime.converge.removal.record import SPOOL_ROLES, Record
 from primetime.converge.removal.refusals import RECOMPUTED, REPLICATED
-from primetime.core import deletion, notices, ssh
-from primetime.core.errors import PrimetimeError
+from primetime.core import notices, ssh
 from primetime.inventory.locator import locator_of
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.machines.maintenance import filled_folders
+from primetime.machines.maintenance.filled_folders_on_host import OTHERS
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import NodeSpec, Topology
 
 ACTION = "down --node"
-PACKAGES = "packages"  # in the place of a role, for the folders of the services that roles have installed
 _OBSERVATIONS = ("monitoring", "logs_store")  # `protect_data` does not cover their data
 
 
@@ -34,6 +33,8 @@ class Loss:
 
     def __str__(self) -> str:
         owner = f"the removed role {label(self.group)}" if self.is_left else label(self.group)
+        if self.group == OTHERS:
+            owner = "other services and users"
         return f"the data of {owner} on {self.node} ({', '.join(self.paths)})"
 
     @property
@@ -42,6 +43,15 @@ class Loss:
 
     def as_only_copy(self, remedy: str = "") -> OnlyCopy:
         return OnlyCopy(str(self), remedy, is_protected=self.group not in _OBSERVATIONS)
+
+
+def list_losses(node: str, record: Record, paths_by_group: Mapping[str, Sequence[str]]) -> list[Loss]:
+    return [Loss(node, group, tuple(paths), group in record.left) for group, paths in paths_by_group.items()]
+
+
+def may_write_anywhere(group: str) -> bool:
+    """Whether a role runs a team's own code, whose data need not be in `data_dirs`."""
+    return role(group) == "app" or not is_built_in(group)
 
 
 def unknown_data(name: str, remedy: str) -> OnlyCopy:
@@ -112,31 +122,24 @@ class LostData:
         """Whether a host can have only copies outside of its roles' `data_dirs`."""
         has_log_store = any("logs_store" in other.groups for other in self._staying)
         waiting = (*SPOOL_ROLES, "logs_sender") if has_log_store else SPOOL_ROLES
-        return any(group in waiting or not is_built_in(group) for group in node.groups)
+        return any(group in waiting or may_write_anywhere(group) for group in node.groups)
 
     def _losses_of(self, node: NodeSpec) -> Iterator[Loss]:
-        """A project's folder may have only deployed files, so the host is asked."""
+        """The cluster goes on, and needs the `data_dirs` of built-in roles whatever is in them."""
         record = self.records.get(node.name, Record())
-        recorded = {**record.left, **record.roles}
-        for group in dict.fromkeys((*node.groups, *record.left)):
+        for group in filter(is_built_in, dict.fromkeys((*node.groups, *record.left))):
             is_left = group not in node.groups
             has_replica = group in REPLICATED and any(group in other.groups for other in self._staying)
             has_events = role(group) == "hdfs" and not is_left  # even a purge gives up none
-            paths = list(data_dirs([group]))
-            if not is_built_in(group):
-                paths = self._filled(node, deletion.outermost([*paths, *recorded.get(group, Resources()).data]))
-            if paths and not (has_replica or has_events):
-                yield Loss(node.name, group, tuple(paths), is_left)
-        if filled_folders.has_packages(record) and (paths := filled_folders.of_packages(self.host(node.name), record)):
-            yield Loss(node.name, PACKAGES, tuple(paths))
-
-    def _filled(self, node: NodeSpec, folders: list[str]) -> list[str]:
-        if not folders or node.name not in self.records:
-            return folders
-        try:
-            return filled_folders.among(self.host(node.name), self.records[node.name], folders)
-        except PrimetimeError:
-            return folders
+            if (paths := data_dirs([group])) and not (has_replica or has_events):
+                yield Loss(node.name, group, paths, is_left)
+        skipped = filled_folders.list_built_in_data_dirs()
+        if node.name in self.records:
+            connect = partial(self.host, node.name)
+            filled = filled_folders.find(connect, record, node.groups, skipped, is_guest=self._keeps_disks)
+        else:
+            filled = filled_folders.list_folders(record, node.groups, skipped)
+        yield from list_losses(node.name, record, filled)
 
     def _has_siblings(self, node: NodeSpec) -> bool:
         return any(_group_name(other) == _group_name(node) for other in self._staying)

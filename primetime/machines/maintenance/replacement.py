@@ -26,8 +26,7 @@ from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.records import app_release
 from primetime.machines.maintenance import filled_folders, handover, health, last_lines, maintain, silences
 from primetime.machines.maintenance.drain import drain
-from primetime.machines.maintenance.lost_data import PACKAGES, Loss
-from primetime.rolespec.built_in import is_built_in
+from primetime.machines.maintenance.lost_data import list_losses
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import NodeSpec, Topology
@@ -120,27 +119,11 @@ def choose_next(inventory: Inventory, nodes: Sequence[NodeSpec]) -> NodeSpec:
     return min(nodes, key=rank)
 
 
-def list_unkept(host: ssh.Host, roles: record.Record, groups: Collection[str] = (), disk: str = "") -> list[OnlyCopy]:
-    """The files of removed roles, of packages, and of the roles in `groups`. With `disk`, only on that path's disk."""
-    of_roles = {group: roles.roles[group] for group in groups}
-    removed = {group: roles.left[group] for group in removed_with_data(roles)}
-    losses = []
-    for group, resources in (of_roles | removed).items():
-        if folders := filled_folders.among(host, roles, resources.data, disk):
-            losses.append(Loss(host.name, group, tuple(folders), is_left=group in removed))
-    if filled_folders.has_packages(roles) and (folders := filled_folders.of_packages(host, roles, disk)):
-        losses.append(Loss(host.name, PACKAGES, tuple(folders)))
+def list_unkept(host: ssh.Host, roles: record.Record, kept: Collection[str], disk: str = "") -> list[OnlyCopy]:
+    """The only copies outside of the folders in `kept`. With `disk`, only those on that path's disk."""
+    filled = filled_folders.find(lambda: host, roles, (), kept, disk=disk)
     remedy = f"to keep a folder, list it in the data_dirs of a role of that host: see {page(PAGE)}"
-    return [loss.as_only_copy(remedy) for loss in losses]
-
-
-def removed_with_data(roles: record.Record) -> list[str]:
-    """The removed roles whose data may be the only copy. That of a project's role need not be in `data_dirs`."""
-    return [
-        group
-        for group, resources in roles.left.items()
-        if refusals.holds_only_copy(group) or (resources.data and not is_built_in(group))
-    ]
+    return [loss.as_only_copy(remedy) for loss in list_losses(host.name, roles, filled)]
 
 
 def _is_primary(inventory: Inventory, node: NodeSpec) -> bool:

@@ -52,7 +52,7 @@ class LocalMachines:
         self._kept[node.name] = sorted(folders)
         if not self._plain:
             self._layers |= hosts.prepare_layers(self._driver, {node.groups}, self._image, self._progress)
-        return list_unkept(inventory.host(node.name), roles)
+        return list_unkept(inventory.host(node.name), roles, folders)
 
     def discard(self, node: NodeSpec) -> None:
         layers = self._layers.get(node.groups, ())

@@ -19,6 +19,7 @@ HOSTS = "hosts"
 RECORDS = "records"
 HISTORY = "history"  # a folder with an object for each entry
 APPS = "apps"  # releases of the topology's app, and the current one
+FOLDERS = frozenset((BUNDLES, FILES, HOSTS, RECORDS, HISTORY, APPS))
 APP_RECORD = f"{APPS}/current.json"
 EXPIRY_ACTION = "primetime-expiry"  # a scheduled action that empties a group of `test --aws`; plans leave it alone
 BALANCER_CHARACTERS = 32

@@ -12,6 +12,7 @@ from types import SimpleNamespace
 
 import yaml
 
+from primetime.archive.hadoop import FS_SHELL
 from primetime.archive.places import open_destination
 from primetime.backup.vault import Vault
 from primetime.converge.removal import drains, record
@@ -27,7 +28,7 @@ from primetime.inventory.model import STOPPED, HostAccess, Inventory
 from primetime.inventory.providers import ExistingHost
 from primetime.inventory.records import member_record
 from primetime.jobs import marker
-from primetime.machines.maintenance import filled_folders, last_lines
+from primetime.machines.maintenance import last_lines
 from primetime.providers import decommission
 from primetime.providers.base import Deleted, provider_for
 from primetime.providers.ec2 import provider as ec2_provider
@@ -42,11 +43,12 @@ from primetime.rehearsal.plan import Burst, Plan
 from primetime.storage.tables import erasures
 from primetime.topology import NodeSpec, load
 from primetime.topology.membership import Membership
-from primetime.workflows import cluster_data, down, unsaved_events
+from primetime.workflows import cluster_data, down, unsaved_events, unsaved_tables
 from primetime.workflows.changing import changing
 from tests.support import backups, shipping
 from tests.support.aws.answers import services
 from tests.support.guarded_cluster import NAME, GuardedCluster, declaration
+from tests.support.hosts import searched_folder
 
 SHOW = "quiz"
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
@@ -62,12 +64,13 @@ class Host(SimpleNamespace):
         self.spool.mkdir(parents=True)
         self.site.mkdir()
         (self.site / "index.html").touch()
+        searched_folder.note_as_written(folder, self.site / "index.html", "site")
 
     def record(self):
         roles = dict.fromkeys(self.node.groups, Resources())
         roles |= {"site": Resources(data=(str(self.site),))} if "site" in roles else {}
         spool = str(self.spool) if "collector" in roles else ""
-        return Record(roles, spool=spool, written=(str(self.site / "index.html"),))
+        return Record(roles, spool=spool)
 
     def uploads(self):
         return {f"{self.node.name}/{path.name}" for path in self.site.glob("upload*")}
@@ -93,6 +96,7 @@ class FolderCluster:
         self.declare()
         self.hosts, self.store, self.stored, self.backed_up = {}, backups.Store(), set(), set()
         self.store.ship(SHOW)
+        self.hdfs_folders = []
         self._backups = self._folder / f"backups-{next(self._numbers)}"
         for node in self.guarded.topology.nodes:
             is_here = self.provider == "processes"
@@ -159,7 +163,11 @@ class FolderCluster:
         host, code, output = self.hosts[login.name], 0, ""
         if not host.is_running:
             code = 255
-        elif filled_folders._SCRIPT in script or unsaved_events._COUNT in script:
+        elif searched_folder.is_search(stdin):
+            return searched_folder.search(stdin, host.folder)
+        elif FS_SHELL in script:
+            output = "".join(f"1 1 1 {folder}\n" for folder in ("/", "/hbase", *self.hdfs_folders))
+        elif unsaved_events._COUNT in script:
             return subprocess.run(["sh", "-ec", script], input=(stdin or "").encode(), capture_output=True)
         elif record.READ_COMMAND in script:
             output = host.record().text()
@@ -228,7 +236,7 @@ class FolderCluster:
         patch(provider, "confirm_deleted", lambda _, deleted: deleted)
         patch(provider, "list_only_copies", lambda _: [])
         patch(marker, "GROUP", "nowhere")  # so that no job leaves this process
-        patch(unsaved_events, "hbase_of", self._hbase)
+        patch(unsaved_tables, "hbase_of", self._hbase)
         patch(backup_places, "vault_of", lambda *_: self._vault())
         for name in ("OPEN_REQUESTS_S", "STORED_S"):
             patch(cluster_data, name, 0)

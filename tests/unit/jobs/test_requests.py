@@ -35,7 +35,7 @@ MODULES = [
         "ledger",
         "restore",
         "show_report",
-        "unsaved_events",
+        "unsaved_tables",
         "warehouse",
     )
 ] + ["primetime.shows.polls.count_jobs", "primetime.shows.ready.services"]

@@ -1,7 +1,6 @@
 """After any edit and on every provider, the last copy of a role's data goes only with `--purge`."""
 
 import json
-import shlex
 import sys
 from contextlib import nullcontext
 from dataclasses import replace
@@ -22,7 +21,6 @@ from primetime.drivers.ssh.site import OURS, ReachedServer, Site
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.providers import ExistingHost
 from primetime.inventory.records import cluster_record, guard_record, member_record
-from primetime.machines.maintenance import filled_folders
 from primetime.providers import decommission
 from primetime.providers.base import DownOptions, provider_for
 from primetime.providers.ec2 import provider as ec2_provider
@@ -38,6 +36,7 @@ from primetime.topology import parse
 from primetime.topology.membership import Membership
 from tests.support.aws.answers import Answers, services
 from tests.support.guarded_cluster import declaration
+from tests.support.hosts import searched_folder
 
 UPLOADS = """\
 from dataclasses import dataclass
@@ -67,7 +66,7 @@ class Cluster:
         self.has_files = True  # which no role has written
         self.patch = monkeypatch.setattr
         self.patch(notices, "send", self.notices.append)
-        self.patch(ssh.Host, "attempt", lambda host, script, *_: self._answer(host.name, script))
+        self.patch(ssh.Host, "attempt", lambda host, *words: self._answer(host.name, *words))
         self.patch(cluster_record, "read", lambda *_: "")
         self.patch(guard_record, "read", lambda *_: None)
         self.patch(member_record, "present", lambda _: Membership())
@@ -116,10 +115,11 @@ class Cluster:
             return "\n".join(lost.plan_lines())
         return changes.undeclared_sentence(self.topology, [self.leaving])
 
-    def _answer(self, name, script):
+    def _answer(self, name, script, _=0, stdin=""):
         output = self.records[name].text() if record.READ_COMMAND in script else ""
-        if filled_folders._SCRIPT in script and self.has_files:
-            output = "\n".join(shlex.split(script.partition("\n")[0])[3:])
+        if searched_folder.is_search(stdin):
+            folders = searched_folder.arguments_of(stdin)["folders"]
+            output = json.dumps({group: paths for group, paths in folders.items() if paths and self.has_files})
         return CompletedProcess(script, 0, output.encode(), b"")
 
     def _list_nodes(self):

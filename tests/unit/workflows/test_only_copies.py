@@ -155,6 +155,14 @@ def test_seeded_events_and_a_deleted_show_are_no_data_but_dead_letters_and_other
     assert cluster.run("down", "--dry-run")["only_copies"] == ["the table scores of HBase", "dead letters"]
 
 
+def test_files_in_hdfs_and_a_role_s_file_that_people_have_filled_are_only_copies(cluster):
+    cluster.hdfs_folders.append("/archive")
+    site = cluster.hosts["web-2"].site
+    (site / "index.html").write_text("edited on the host")
+    expected = ["/archive in HDFS", f"the data of site on web-2 ({site})"]
+    assert cluster.run("down", "--dry-run")["only_copies"] == expected
+
+
 def test_a_demo_goes_with_whatever_it_has(cluster):
     cluster.guarded.apply("demo")
     cluster.vote("edge-1")

@@ -4,8 +4,9 @@ import pytest
 
 from primetime.inventory.only_copies import OnlyCopyAtRisk
 from primetime.providers.base import DownOptions, UpOptions
-from primetime.providers.ec2 import losses, up_down
+from primetime.providers.ec2 import kinds, losses, up_down
 from primetime.providers.ec2.resources.existing import ExistingResource
+from primetime.providers.ec2.resources.lookup import find
 from primetime.topology import load
 from primetime.workflows import kept_outside, secrets
 from primetime.workflows.down import down
@@ -46,3 +47,33 @@ def test_a_given_secret_stops_down_until_it_is_kept(tmp_path, monkeypatch):
     services.storage.upload_object(str(tmp_path / "photo"), bucket, "photo")
     [copy] = losses.list_only_copies(services, topology, found)
     assert copy.what == "the objects in the bucket evening-uploads"
+
+
+@pytest.mark.usefixtures("moto", "small_bundle")
+def test_messages_in_queues_and_an_archive_in_the_cluster_s_bucket_are_only_copies(tmp_path, monkeypatch):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    (tmp_path / "evening.yml").write_text(TOPOLOGY)
+    topology = load(str(tmp_path / "evening.yml"))
+    up(topology, UpOptions(yes=True, wait=False))
+    services = up_down.services(topology)
+    urls = [services.queues.create_queue(name, 60, {}) for name in ("evening-jobs", "evening-jobs-dead")]
+    found = find(services, topology.name) | {("queue", "jobs"): ExistingResource("queue", "jobs", urls[0])}
+    assert losses.list_only_copies(services, topology, found) == []
+
+    for url, delay_s in ((urls[0], 0), (urls[0], 0), (urls[0], 600), (urls[1], 0)):
+        services.queues.connection.invoke("SendMessage", QueueUrl=url, MessageBody="1", DelaySeconds=delay_s)
+    assert services.queues.connection.invoke("ReceiveMessage", QueueUrl=urls[0])["Messages"]
+    services.keep(topology.name, "archive/quiz/events.gz", tmp_path / "evening.yml")
+    assert [copy.what for copy in losses.list_only_copies(services, topology, found)] == [
+        f"s3://{found['bucket', 'evening'].id}/archive",
+        "3 messages in the queue evening-jobs",
+        "1 message in the queue evening-jobs-dead",
+    ]
+
+
+def test_a_kind_of_resource_is_protected_until_it_is_listed_as_replaceable(monkeypatch):
+    assert {kind.name for kind in kinds.in_deletion_order()} == {*losses.REPLACEABLE, *losses._CONTENTS}
+    monkeypatch.setattr(losses, "REPLACEABLE", ())
+    monkeypatch.setattr(losses.kept_secrets, "list_only_copies", lambda _: [])
+    [copy] = losses.list_only_copies(None, None, {("image", "a"): ExistingResource("image", "a", "ami-1")})
+    assert copy.what == "whatever is in the image a"

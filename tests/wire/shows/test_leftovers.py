@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from primetime.archive.places import Folder
-from primetime.backup import imported, snapshot
+from primetime.backup import coverage, imported, left_out, manifest, snapshot
 from primetime.backup.erased_cells import without
 from primetime.backup.taking import Options
 from primetime.backup.vault import Vault
@@ -109,3 +109,32 @@ def test_friends_and_rundowns_survive_an_empty_or_failing_warehouse(server: Post
             assert imported.restore_friends(postgres, friends) == imported.restore_rundowns(postgres, rundown) == added
         assert postgres.execute("SELECT * FROM friends").fetchall() == [("ben", "Zoë")]
         assert postgres.execute("SELECT * FROM rundown").fetchall() == [("quiz", 0, 5000, "Héllo")]
+
+
+def test_imports_are_only_copies_until_a_backup_has_them(server: PostgresServer, tmp_path: Path) -> None:
+    server.empty()
+    vault = Vault(Folder(tmp_path), KEY)
+    none = manifest.Backup(TOPOLOGY, 0)
+    with server.connect("controller") as postgres:
+        assert coverage.list_lacking_imports(postgres, None, none, ()) == []
+        postgres.execute("INSERT INTO friends VALUES ('ben', 'Zoë'), ('ben', 'anna')")
+        postgres.execute("INSERT INTO rundown VALUES ('quiz', 0, 5000, 'Héllo'), ('seeded', 0, 9, 'Weather')")
+        both = ["the imported friends", "the rundown of quiz"]
+        assert coverage.list_lacking_imports(postgres, None, none, ["seeded"]) == both
+        backup = back_up(Store(), vault, options=Options(warehouse=server.connect)).backup
+        assert coverage.list_lacking_imports(postgres, vault, backup, ()) == []
+        postgres.execute("INSERT INTO friends VALUES ('ben', 'Ada')")
+        postgres.execute("UPDATE rundown SET part = 'Hello' WHERE show_id = 'quiz'")
+        assert coverage.list_lacking_imports(postgres, vault, backup, ()) == both
+
+
+def test_every_table_of_the_warehouse_is_derived_imported_or_named(server: PostgresServer) -> None:
+    with server.connect("controller") as postgres, postgres.transaction(force_rollback=True):
+        postgres.execute("SELECT lane.open_show('quiz')")
+        postgres.execute("CREATE TEMPORARY TABLE scratch ()")
+        of_fixture = "the database untouched"
+        assert left_out.list_in_warehouse(postgres) == [of_fixture]
+        postgres.execute("CREATE TABLE winners (); CREATE SCHEMA team; CREATE TABLE team.friends ()")
+        postgres.execute("CREATE VIEW team.votes AS SELECT * FROM events")
+        named = [of_fixture, "the table public.winners", "the table team.friends", "the view team.votes"]
+        assert left_out.list_in_warehouse(postgres) == named

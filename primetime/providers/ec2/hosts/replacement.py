@@ -23,7 +23,6 @@ from primetime.providers.ec2.resources.existing import REPLACING, Aws, ExistingR
 from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.resources.resource import Resource, Step
 from primetime.providers.ec2.resources.step_context import PROPAGATION_S, retry_until_visible
-from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import NodeSpec, Topology
 
@@ -67,8 +66,7 @@ class Ec2Machines:
                 f"{node.name} has {', '.join(folders)} on its root disk, so it was not replaced",
                 hint=f"run {self.topology.command('converge')} and reboot the host, which moves that to its data disk",
             )
-        of_project = [group for group in roles.roles if not is_built_in(group)]
-        return list_unkept(inventory.host(node.name), roles, of_project, disk="/")
+        return list_unkept(inventory.host(node.name), roles, data_dirs(node.groups), disk="/")
 
     def discard(self, node: NodeSpec) -> None:
         key: Key = ("node", node.name)

@@ -23,6 +23,7 @@ from primetime.topology.ec2 import names as ec2_names
 
 NONE = "-"  # tag value for an app without buckets, and for a group of workers that scales by no queue
 DEAD_S = 60  # how long a reader of dead letters has a message to itself
+_WAITING = "ApproximateNumberOfMessages"
 _MANAGE = ("CreateQueue", "DeleteQueue", "SetQueueAttributes", "GetQueueAttributes", "GetQueueUrl")
 
 
@@ -149,8 +150,17 @@ def status(services: Aws, topology: Topology) -> dict[str, dict[str, int]]:
     return statuses
 
 
+def count_all(services: Aws, aws_name: str) -> int:
+    """The messages of a queue, also those that are delayed or in progress."""
+    attributes = _read_attributes(services, aws_name)
+    return sum(int(value) for name, value in attributes.items() if name.startswith(_WAITING))
+
+
 def _count_messages(services: Aws, aws_name: str) -> tuple[int, int]:
+    attributes = _read_attributes(services, aws_name)
+    return int(attributes.get(_WAITING, 0)), int(attributes.get(f"{_WAITING}NotVisible", 0))
+
+
+def _read_attributes(services: Aws, aws_name: str) -> dict[str, str]:
     url = services.queues.find_queue(aws_name)
-    attributes = services.queues.attributes(url) if url else {}
-    waiting, in_progress = "ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"
-    return int(attributes.get(waiting, 0)), int(attributes.get(in_progress, 0))
+    return services.queues.attributes(url) if url else {}
