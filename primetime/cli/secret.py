@@ -31,7 +31,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     source.add_argument("name", nargs="?", help="name from `secret list`")
     source.add_argument("--from", dest="folder", metavar="FOLDER", help="set all that `secret keep --to` has written")
     setting.add_argument(
-        "--previous", action="store_true", help="put back the value that the last set or rotate has replaced"
+        "--previous", action="store_true", help="put back the value that set has replaced within the last day"
     )
     rotating = actions.add_parser("rotate", help="generate new values, or a new encryption key")
     rotating.add_argument("name", nargs="*", help="name from `secret list`")

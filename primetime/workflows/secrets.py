@@ -52,6 +52,10 @@ def list_secrets(topology: Topology) -> list[SecretInfo]:
 
 def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SILENT) -> None:
     """Store a value. UsageError if it is not one printable line, or too long."""
+    _set(topology, name, text, reporter, erases=True)
+
+
+def _set(topology: Topology, name: str, text: str, reporter: Reporter, *, erases: bool) -> None:
     name = secrets.require_declared(topology, name)
     if not text or not text.isprintable():
         raise UsageError(f"{name} was not set", hint="pass one line of printable characters on standard input")
@@ -69,12 +73,28 @@ def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SI
         external_account.parse(text)
     with changing(topology, "secret set"):
         given.note(topology, secret, text)
-        earlier.replace(topology, {name: text})
+        replaced = earlier.replace(topology, {name: text})
         converge_record.note_new_secrets(topology, [name])
         if name == backup_keys.SECRET:
             kept_key.note(topology, text)
             if saved := backup_keys.keep_copy(topology):
                 reporter.print(saved)
+        _erase(topology, replaced if erases else [], reporter)
+
+
+def _erase(topology: Topology, replaced: Sequence[str], reporter: Reporter) -> None:
+    """Delete the values that nothing needs any more. Those of backups are all needed."""
+    earlier.drop_unneeded(topology)
+    store = secrets.store(topology)
+    if not store.is_read_by_hosts:
+        return
+    from primetime.topology.secrets.parameters import ParameterStore  # imported late: slow
+
+    assert isinstance(store, ParameterStore)
+    for name in replaced:
+        if name not in earlier.OF_BACKUPS:
+            reporter.progress(f"erasing the earlier versions of {name}")
+            store.erase_history(name)
 
 
 def put_back(topology: Topology, name: str, reporter: Reporter = SILENT) -> None:
@@ -83,7 +103,7 @@ def put_back(topology: Topology, name: str, reporter: Reporter = SILENT) -> None
     replaced = earlier.values(topology, name)
     if not replaced:
         hint = f"set one with {topology.command('secret', 'set', name)}"
-        raise UsageError(f"{name} has no previous value", hint=hint)
+        raise UsageError(f"{name} has no previous value, which only `set` keeps, for a day", hint=hint)
     set_secret(topology, name, replaced[0], reporter)
 
 
@@ -95,7 +115,8 @@ def set_kept(topology: Topology, folder: Path, reporter: Reporter = SILENT) -> l
         if name not in declared:
             reporter.print(f"left out {name}, which {topology.name} does not use")
             continue
-        set_secret(topology, name, text.removesuffix("\n").removesuffix("\r"), reporter)
+        # A recovery does not wait for AWS, and replaces only values that were made a moment ago.
+        _set(topology, name, text.removesuffix("\n").removesuffix("\r"), reporter, erases=False)
         names.append(name)
     kept_secrets.note(topology, names)
     return names
@@ -168,7 +189,9 @@ def rotate(
         store = secrets.store(topology)
         if key:
             reporter.print(f"{store.change_key()}; the old key now opens only copies that were made before")
+        replaced = []
         if chosen:
-            earlier.replace(topology, {name: declared[name].make() for name in chosen})
+            replaced = earlier.replace(topology, {name: declared[name].make() for name in chosen}, can_undo=False)
             converge_record.note_new_secrets(topology, chosen)
+        _erase(topology, replaced, reporter)
     return Rotation(chosen, skipped)

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from primetime.converge.engine.report import ConvergeReport
+from primetime.core import notices
+from primetime.core.errors import PrimetimeError
 from primetime.inventory.live import live
 from primetime.inventory.records import converge_record
 from primetime.topology import NodeSpec, Topology
+from primetime.topology.secrets import earlier
 
 
 class Recording:
@@ -32,6 +35,13 @@ class Recording:
         is_recorded = all(self._recorded.get(name) == inputs for name, inputs in done.items())
         if not is_recorded:  # reading the record again costs a survey of all servers
             converge_record.note_converged(self._topology, done)
+        self._drop_earlier_secrets(done.keys() - set(report.down))
+
+    def _drop_earlier_secrets(self, converged: Collection[str]) -> None:
+        try:
+            earlier.drop_unneeded(self._topology, converged)
+        except PrimetimeError as error:
+            notices.send(f"warning: replaced secrets stay in the store until the next converge: {error.message}")
 
     def _entries_of(self, hosts: Collection[str]) -> set[str]:
         """A member has the entry of its scaling group."""

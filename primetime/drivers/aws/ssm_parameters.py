@@ -19,6 +19,7 @@ DELETED_AT_ONCE = 10
 SECURE = "SecureString"
 TIER = "Intelligent-Tiering"  # the free tier up to 4 KB, and the advanced one for longer values
 MAX_BYTES = 8192
+KEPT_VERSIONS = 100  # of a parameter; a further one replaces the oldest
 
 
 class ParametersConnection(DocumentConnection):

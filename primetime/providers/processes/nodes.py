@@ -20,6 +20,7 @@ from primetime.providers.processes.addresses import allocate
 from primetime.providers.processes.setup import NodeSetup
 from primetime.rolespec import template_copies
 from primetime.topology import Topology, as_processes
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 
 
@@ -105,6 +106,7 @@ def up(topology: Topology, progress: Progress, *, only_stores: bool = False) -> 
     if not only_stores:
         running = as_processes(topology)
         converge_record.note_converged(running, converge_record.declared(running))
+        earlier.drop_unneeded(running, [node.name for node in running.nodes])
     return len(started)
 
 

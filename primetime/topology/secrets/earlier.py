@@ -1,16 +1,18 @@
 """Earlier values of secrets.
 
-Hosts know only the earlier passwords until a converge, and backups outlive keys. Every other secret keeps one value, so
-that a mistake can be undone.
+Hosts know only the earlier passwords until a converge, and backups outlive keys. A value that a person has replaced
+stays for a day, so that a mistake can be undone. No other value is kept.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from datetime import UTC, datetime, timedelta
 
 from primetime.topology import Topology
-from primetime.topology.secrets.topology import store
+from primetime.topology.secrets import given
+from primetime.topology.secrets.topology import declared, store
 from primetime.topology.secrets.value import Value
 
 PASSWORDS = ("redis_controller", "warehouse_controller", "warehouse_reader")
@@ -18,6 +20,7 @@ OF_BACKUPS = ("backup_key", "backup_aws_keys")  # the hosts that take backups re
 SUFFIX = ".earlier"  # of the entry with a JSON list of values, the newest first
 MAX_VALUES = 10  # of a password
 MAX_BYTES = 8192  # of a parameter on AWS
+UNDO_WITHIN = timedelta(days=1)
 
 
 def values(topology: Topology, name: str) -> list[str]:
@@ -38,19 +41,57 @@ def add(topology: Topology, name: str, replaced: Sequence[str]) -> None:
         store(topology).set(entry)
 
 
-def replace(topology: Topology, new: Mapping[str, str]) -> None:
-    """Set secrets in one change of the store. Replaced values come first in it, so that an interruption loses none."""
+def replace(topology: Topology, new: Mapping[str, str], *, can_undo: bool = True) -> list[str]:
+    """Set secrets in one change of the store, and return those that had another value.
+
+    Replaced values come first in that change, so that an interruption loses none.
+    """
+    replaced = []
     kept = store(topology)
 
     def with_replaced() -> dict[str, str]:
         entries: dict[str, str] = {}
         for name, text in new.items():
             old = kept.get(name)
-            if old and old.text != text:
+            if not old or old.text == text:
+                continue
+            replaced.append(name)
+            if can_undo or name in (*PASSWORDS, *OF_BACKUPS):
                 entries |= _changed_entry(topology, name, [old.text])
         return {**entries, **new}
 
     kept.update(with_replaced)
+    return replaced
+
+
+def drop_unneeded(topology: Topology, converged: Collection[str] = ()) -> None:
+    """Delete the earlier values that neither a login nor an undo needs. The `converged` hosts have the present ones."""
+    kept = store(topology)
+    names = [name.removesuffix(SUFFIX) for name in kept.entries() if name.endswith(SUFFIX)]
+    for name in names:
+        if name in OF_BACKUPS or _may_have_old_password(topology, name, converged):
+            continue
+        known = values(topology, name)
+        needed = known[:1] if known and _can_undo(topology, name) else []
+        if needed == known:
+            continue
+        if needed:
+            kept.set({name + SUFFIX: json.dumps(needed)})
+        else:
+            kept.clear(name + SUFFIX, "[]")
+
+
+def _may_have_old_password(topology: Topology, name: str, converged: Collection[str]) -> bool:
+    if name not in PASSWORDS or name not in (secrets := declared(topology)):
+        return False
+    owner, _ = secrets[name]
+    return any(node.name not in converged for node in topology.in_group(owner))
+
+
+def _can_undo(topology: Topology, name: str) -> bool:
+    since = store(topology).since(name + SUFFIX)
+    is_recent = since is not None and datetime.now(UTC) - since < UNDO_WITHIN
+    return is_recent and not given.is_generated(topology, name)
 
 
 def _changed_entry(topology: Topology, name: str, replaced: Sequence[str]) -> dict[str, str]:

@@ -20,15 +20,22 @@ def note(topology: Topology, secret: Secret, text: str) -> None:
 
 def list_names(topology: Topology) -> list[str]:
     """The secrets that could be generated, but whose present value a person has set."""
+    entries = store(topology).entries()
+    secrets = [secret for name, (_, secret) in declared(topology).items() if secret.random_bytes and name in entries]
+    return [secret.name for secret in secrets if _is_given(topology, secret, secret.name + SUFFIX in entries)]
+
+
+def is_generated(topology: Topology, name: str) -> bool:
+    """Whether `up` or `secret rotate` has made a secret's present value. False if no role declares it."""
+    _, secret = declared(topology).get(name, ("", None))
+    return bool(secret and secret.random_bytes and not _is_given(topology, secret, may_have_mark=True))
+
+
+def _is_given(topology: Topology, secret: Secret, may_have_mark: bool) -> bool:
     kept = store(topology)
-    entries = kept.entries()
-    names = []
-    for name, (_, secret) in declared(topology).items():
-        value = kept.get(name) if secret.random_bytes and name in entries else None
-        mark = kept.get(name + SUFFIX) if name + SUFFIX in entries else None
-        if value and (not _looks_generated(secret, value.text) or (mark and mark.text == value.sha256)):
-            names.append(name)
-    return names
+    value = kept.get(secret.name)
+    mark = kept.get(secret.name + SUFFIX) if may_have_mark else None
+    return bool(value and (not _looks_generated(secret, value.text) or (mark and mark.text == value.sha256)))
 
 
 def _looks_generated(secret: Secret, text: str) -> bool:

@@ -133,6 +133,10 @@ class ServerStore:
             self._write(entries, copies.keys or self.local.key.read())
         return names
 
+    def clear(self, name: str, empty: str) -> None:
+        """Drop a value. `empty` takes its place, because a deleted entry would return from an older copy."""
+        self.set({name: empty})
+
     def share(self) -> None:
         """Give the newest secrets to the servers that have missed them, and to this machine."""
         with self.local.changing():

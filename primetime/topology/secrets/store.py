@@ -88,6 +88,10 @@ class Store:
         """Store values that follow from the stored ones."""
         return self.set(compute())
 
+    def clear(self, name: str, empty: str) -> None:
+        """Drop a value. `empty` takes its place."""
+        self.set({name: empty})
+
     def change_key(self) -> str:
         """Encrypt everything with a new key; returns a message with its location.
 

@@ -107,7 +107,7 @@ def test_an_unknown_name_leads_to_the_declaration(run):
         run("secret set other_key", "a")
 
 
-def test_a_replaced_value_can_be_put_back_and_that_can_be_undone(run):
+def test_a_replaced_value_can_be_put_back_and_that_can_be_undone(run, capsys):
     run("secret set playout_key", "first")
     with pytest.raises(UsageError, match="has no previous value"):
         run("secret set playout_key --previous")
@@ -115,15 +115,15 @@ def test_a_replaced_value_can_be_put_back_and_that_can_be_undone(run):
     for expected in ("first", "a mistake"):
         run("secret set playout_key --previous")
         assert value("playout_key") == expected
+    assert "put back the previous value of playout_key" in capsys.readouterr().out
     assert not [entry.name for entry in list_secrets(load("lab")) if not entry.owner]
 
 
-def test_a_rotated_value_can_be_put_back(run, capsys):
+def test_a_rotated_value_cannot_be_put_back(run):
     run("secret set redis_shipper", "known elsewhere")
     run("secret rotate redis_shipper")
-    run("secret set redis_shipper --previous")
-    assert value("redis_shipper") == "known elsewhere"
-    assert "put back the previous value of redis_shipper" in capsys.readouterr().out
+    with pytest.raises(UsageError, match="has no previous value"):
+        run("secret set redis_shipper --previous")
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,14 @@
 """The secrets that `secret rotate` replaces, and those that it leaves."""
 
+from datetime import timedelta
+from types import SimpleNamespace
+
 import pytest
 
+from primetime.converge.engine.recording import Recording
 from primetime.core.errors import UsageError
 from primetime.topology import load
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.kept_outside import list_kept
 from primetime.workflows.secrets import list_secrets, rotate, set_secret
@@ -72,3 +77,41 @@ def test_a_secret_that_cannot_be_generated_stops_the_whole_rotation(topology):
     with pytest.raises(UsageError, match="collector_certificate cannot be generated"):
         rotate(topology, ["redis_shipper", "collector_certificate"])
     assert stored(topology) == before
+
+
+def is_stored(topology, text):
+    return any(text in value for _, value in stored(topology))
+
+
+def converge(topology, failed=(), down=()):
+    failures = [SimpleNamespace(host=name) for name in failed]
+    Recording(topology, ()).end(SimpleNamespace(failures=failures, not_tried=(), down=down))
+
+
+def test_a_rotation_leaves_no_value_that_no_login_needs(topology):
+    first = secrets.value(topology, "redis_shipper").text
+    set_secret(topology, "redis_shipper", "the second")
+    rotate(topology, ["redis_shipper"])
+    assert not is_stored(topology, first) and not is_stored(topology, "the second")
+
+
+def test_a_rotated_password_stays_until_its_server_has_the_new_one(topology):
+    old = secrets.value(topology, "redis_controller").text
+    rotate(topology, ["redis_controller"])
+    rotate(topology, ["redis_controller"])
+    converge(topology, failed=["all-in-one-1"])
+    converge(topology, down=["all-in-one-1"])
+    assert old in earlier.values(topology, "redis_controller")
+    converge(topology)
+    assert earlier.values(topology, "redis_controller") == [] and not is_stored(topology, old)
+
+
+@pytest.mark.parametrize("name", ["collector_token_key", "redis_controller"])
+def test_a_value_that_a_person_has_replaced_stays_for_a_day(topology, name, monkeypatch):
+    for text in ("the first", "the second", "the third"):
+        set_secret(topology, name, text)
+    converge(topology)
+    assert earlier.values(topology, name) == ["the second"]
+    monkeypatch.setattr(earlier, "UNDO_WITHIN", timedelta(0))
+    converge(topology)
+    assert not is_stored(topology, "the second")

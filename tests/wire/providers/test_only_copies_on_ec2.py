@@ -1,5 +1,7 @@
 """`down` on EC2 keeps the secrets that a person has set and the objects of the app, until they have a copy."""
 
+from functools import partial
+
 import pytest
 
 from primetime.inventory.only_copies import OnlyCopyAtRisk
@@ -69,6 +71,28 @@ def test_messages_in_queues_and_an_archive_in_the_cluster_s_bucket_are_only_copi
         "3 messages in the queue evening-jobs",
         "1 message in the queue evening-jobs-dead",
     ]
+
+
+@pytest.mark.usefixtures("moto", "small_bundle")
+def test_a_rotated_secret_is_in_no_version_of_any_parameter(tmp_path, monkeypatch):
+    monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
+    (tmp_path / "evening.yml").write_text(TOPOLOGY)
+    topology = load(str(tmp_path / "evening.yml"))
+    up(topology, UpOptions(yes=True, wait=False))
+    driver = up_down.services(topology).parameters
+
+    def list_versions():
+        names = [each.name for each in driver.list_parameters("/primetime/evening/") if "redis_shipper" in each.name]
+        pages = [page for name in names for page in history(Name=name, WithDecryption=True)]
+        return {version["Value"] for page in pages for version in page["Parameters"]}
+
+    history = partial(driver.connection.pages, "GetParameterHistory")
+    [first] = list_versions()
+    secrets.set_secret(topology, "redis_shipper", "the second")
+    assert list_versions() == {"the second", f'["{first}"]'}
+    secrets.rotate(topology, ["redis_shipper"])
+    [third] = list_versions()
+    assert third not in (first, "the second")
 
 
 def test_a_kind_of_resource_is_protected_until_it_is_listed_as_replaceable(monkeypatch):
