@@ -15,6 +15,7 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core import http_client
+from primetime.core.paths import REPO
 from primetime.core.proxy import VARIABLE, Proxy
 from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.errors import AwsError
@@ -29,6 +30,8 @@ from tests.support.first_show.steps import given_secrets
 from tests.support.monitoring import channels as stand_in
 from tests.support.servers.company_proxy import DOMAIN, PASSWORD, USER, company_proxy
 from tests.support.waiting import wait_for
+
+MASK_URLS = REPO / "primetime/agents/standalone/monitoring/mask-urls"
 
 
 @pytest.mark.release
@@ -47,7 +50,7 @@ def test_a_trial_reaches_outside_channels_only_with_the_proxy_s_password(tmp_pat
         way_out = Proxy(f"http://{USER}@127.0.0.1:{proxy.port}", password)
         config = routing.configuration(settings, lambda name: Value(name, secrets[name]), way_out)
         (tmp_path / "alertmanager.yml").write_text(config.text)
-        command = ["prometheus-alertmanager", "--config.file=alertmanager.yml", "--storage.path=alerts"]
+        command = [MASK_URLS, "prometheus-alertmanager", "--config.file=alertmanager.yml", "--storage.path=alerts"]
         command += [f"--web.listen-address=127.0.0.1:{port}", "--cluster.listen-address="]
         log = stack.enter_context((tmp_path / "log").open("w"))
         trusting = os.environ | {"SSL_CERT_FILE": str(proxy.authority)}
@@ -64,6 +67,9 @@ def test_a_trial_reaches_outside_channels_only_with_the_proxy_s_password(tmp_pat
     assert {each.channel for each in trials if not each.problem} == set(channels.got) == reached
     assert set(proxy.passed) == ({f"api.{DOMAIN}", f"ping.{DOMAIN}"} if password == PASSWORD else set())
     assert urlsplit(way_out.url_for(outside)).password not in status + (tmp_path / "log").read_text()
+    if password != PASSWORD:
+        wait_for(lambda: "heartbeat" in (tmp_path / "log").read_text(), "the failure is logged")
+    assert stand_in.HEARTBEAT_PATH not in (tmp_path / "log").read_text()
 
 
 def test_a_service_reaches_s3_through_the_proxy_and_needs_no_restart_for_a_new_password(tmp_path, monkeypatch):
