@@ -8,8 +8,9 @@ from typing import NamedTuple
 
 from primetime.core import yaml_text
 from primetime.rolespec.settings import value
-from primetime.topology import Topology, app_entrance, notify
+from primetime.topology import Topology, app_entrance, cloud_of, notify
 from primetime.topology.parsing.values import NONE
+from primetime.topology.shows import crowds
 from primetime.topology.store_limits import most_hosts
 
 
@@ -44,6 +45,9 @@ def list_safeguards(topology: Topology) -> Iterator[Safeguard]:
         origins = value("collector", "origins", settings) or app_entrance.names(topology)
         state = _state(origins, "collector_origins" in settings)
         yield Safeguard("collector_origins", state, "web pages repeat their votes for ever", "collector_origins: []")
+    if crowds.reserved_units(topology):
+        state = _state(cloud_of(topology).reserves_units, data.get("reservation") == NONE)
+        yield Safeguard("reservation", state, "the burst can outrun the balancer", "reservation: none")
 
 
 def _state(is_present: object, is_stated: bool) -> State:

@@ -61,6 +61,7 @@ shows:
   - {{name: quiz, start: "START", time_zone: UTC, lasts: 90m, updates: 1e6, batch: 10, within: 5s, repeat: weekly}}
 notify: {{page: pagerduty, changes: slack}}
 backup: {{to: "s3://backups/nightly", every: 1d}}
+reservation: none
 groups:
   collector: {{roles: [collector, shipper], size: c6i.large, cores: 2, memory_mb: 4096, min: 1, max: 12, spool_gb: 20}}
   store:

@@ -25,8 +25,8 @@ CHECKS = {
     ),
     "safeguards": Description(
         "Backup, pager and tokens",
-        "the topology has `backup`, a channel for pages, `collector_tokens` and `collector_origins`, or "
-        "states that it does without each of them",
+        "the topology has `backup`, a channel for pages, `collector_tokens`, `collector_origins` and on EC2 "
+        "`reservation`, or states that it does without each of them",
     ),
     "calendar": Description(
         "Scheduled collectors",
@@ -35,7 +35,8 @@ CHECKS = {
     ),
     "quotas": Description(
         "Quotas at AWS",
-        "the account has enough vCPUs left. It warns if the load balancer's reserved units are not in force",
+        "the account has enough vCPUs left, and with `reservation: manual` the load balancer has a reservation from "
+        "12 hours before the show. It warns if the reserved units are not in force",
     ),
     "launch": Description(
         "Start of new hosts",

@@ -74,6 +74,7 @@ class Cloud:
     arrivals: Arrivals = field(default_factory=Arrivals)
     sizing: Sizing = field(default_factory=Sizing)  # the size by which collectors are planned
     is_parked: bool = False  # `up` stops all machines
+    reserves_units: bool = False  # the team reserves the balancer's capacity before each show
 
     @property
     def encryption(self) -> dict[str, Any]:
@@ -130,6 +131,7 @@ def read(data: dict[str, Any], groups: list[DeclaredGroup]) -> Cloud:
         acm_certificate=data.get("acm_certificate", ""),
         ebs_key=data.get("ebs_key", ""),
         is_parked=data.get("parked", False),
+        reserves_units=data.get("reservation") == "manual",
         permissions_boundary=data.get("permissions_boundary", ""),
     )
 

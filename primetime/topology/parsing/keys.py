@@ -77,6 +77,7 @@ KEYS: tuple[Key, ...] = (
     Key("public_controllers", one_of(("ssh", "all")), (EC2,)),
     Key("acm_certificate", ec2_cluster.ACM_CERTIFICATE, (EC2,)),
     Key("dns", ec2_cluster.DNS, (EC2,)),
+    Key("reservation", one_of(("manual", "none")), (EC2,)),
     Key("parked", FLAG, (EC2,)),
     *(Key(name, value, (EC2,)) for name, value in ec2_account.KEYS.items()),
     Key("ssh", servers.LOGIN, (SSH,)),

@@ -9,6 +9,8 @@ from primetime.drivers.aws.errors import PermissionMissing
 from primetime.drivers.aws.load_balancer import Reservation
 from primetime.providers.ec2.resources.existing import ExistingResource
 from primetime.providers.ec2.scaling import reservations
+from primetime.topology import parse
+from primetime.topology.safeguards import State, list_safeguards
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology
 
@@ -36,6 +38,25 @@ def test_units_that_a_zone_lacks_are_reported_before_a_show(state: str, advice: 
     [warning] = warnings(with_second_zone(state), hours_ahead=5)
     assert f"the 5,500 reserved units of balancer collector are {state} in eu-central-1b: " in warning
     assert advice in warning
+
+
+def missing(decision: str, reservation: Reservation, hours_ahead: int) -> list[str]:
+    start = f'"{datetime.now(UTC) + timedelta(hours=hours_ahead):%Y-%m-%d %H:%M}", time_zone: UTC'
+    declared = topology('"2026-11-28 20:35", time_zone: Europe/Berlin', start)
+    declared = parse(f"{declared.text}\n{decision}\n", "t.yml")
+    aws = services(balancing=SimpleNamespace(ex_reservation=Answers(reservation)))
+    undecided = [each.risk for each in list_safeguards(declared) if each[:2] == ("reservation", State.UNDECIDED)]
+    return [*undecided, *map(str, reservations.find_missing(aws, declared, [BALANCER]))]
+
+
+def test_a_team_must_decide_on_a_reservation_and_have_made_it_when_the_show_is_near() -> None:
+    none = Reservation(0, {})
+    assert missing("", none, hours_ahead=50) == ["the burst can outrun the balancer"]
+    assert missing("reservation: none", none, hours_ahead=5) == []
+    assert missing("reservation: manual", none, hours_ahead=50) == []
+    assert missing("reservation: manual", with_second_zone("pending"), hours_ahead=5) == []
+    [problem] = missing("reservation: manual", none, hours_ahead=5)
+    assert "has no reservation" in problem and problem.endswith("CapacityUnits=5500")
 
 
 def test_a_zone_without_a_state_does_not_count_as_provisioned() -> None:

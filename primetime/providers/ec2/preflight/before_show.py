@@ -48,6 +48,7 @@ class Ec2Account:
             ]
             lacking += limits.lacking_addresses(self.services, self.topology)
             balancers = find_balancers(self.services, self.topology.name)
+            lacking += reservations.find_missing(self.services, self.topology, balancers)
         except AwsError as error:
             hint = f"compare your permissions with {self.topology.command('export', 'iam-policy')}"
             raise PrimetimeError(f"the quotas cannot be read: {error.message}", error.hint or hint) from None

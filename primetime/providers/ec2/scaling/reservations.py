@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from primetime.core.errors import Problem
@@ -11,7 +12,7 @@ from primetime.drivers.aws.load_balancer import Reservation
 from primetime.providers.ec2.billing.prices import RESERVED_UNIT, price
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource
 from primetime.topology import Topology, cloud_of
-from primetime.topology.shows.crowds import RESERVING_REGIONS
+from primetime.topology.shows.crowds import RESERVING_REGIONS, reserved_units
 from primetime.topology.shows.schedule import broadcasts
 
 AHEAD = timedelta(hours=12)  # AWS can take hours to provide the units
@@ -31,6 +32,21 @@ def warnings(services: Aws, topology: Topology, found: Iterable[ExistingResource
 def find_unprovisioned(services: Aws, topology: Topology, found: Iterable[ExistingResource]) -> list[Problem]:
     """A problem for each reservation that AWS has not provided in every zone."""
     return list(_check_each(services, topology, found, _check_in_force))
+
+
+def find_missing(services: Aws, topology: Topology, found: Iterable[ExistingResource]) -> Iterator[Problem]:
+    """A problem if a show is near, and the team has not made the reservation that its topology announces."""
+    cloud, now = cloud_of(topology), datetime.now(UTC)
+    group = topology.scaling_collectors
+    by_show = reserved_units(topology) if cloud.reserves_units else {}
+    needed = max((by_show.get(each.show.name, 0) for each in broadcasts(cloud.shows, now, now + AHEAD)), default=0)
+    if not (group and needed):
+        return
+    for balancer in (thing for thing in found if thing.key == ("balancer", group.name)):
+        with suppress(AwsError):  # `find_unprovisioned` reports it
+            if not services.balancing.ex_reservation(balancer.id).units:
+                problem = f"balancer {balancer.name} has no reservation, and the show needs {needed:,} units"
+                yield Problem(problem, f"run {_reserve_command(topology, balancer, needed)}")
 
 
 def _check_each(
@@ -55,8 +71,7 @@ def _check_in_force(topology: Topology, balancer: ExistingResource, reservation:
         return
     then = "wait, which can take hours"
     if "failed" in states.values():
-        capacity = f"--minimum-load-balancer-capacity CapacityUnits={reservation.units}"
-        then = f"run {_modify_command(topology, balancer)} {capacity}"
+        then = f"run {_reserve_command(topology, balancer, reservation.units)}"
     yield Problem(
         f"the {reservation.units:,} reserved units of balancer {balancer.name} are {' and '.join(lacking)}",
         f"give group {balancer.name} equally many members in each zone, then {then}",
@@ -70,6 +85,10 @@ def _describe_cost(topology: Topology, balancer: ExistingResource, reservation: 
         f"{reservation.units * each:,.2f} US dollars an hour",
         f"run {_modify_command(topology, balancer)} --reset-capacity-reservation",
     )
+
+
+def _reserve_command(topology: Topology, balancer: ExistingResource, units: int) -> str:
+    return f"{_modify_command(topology, balancer)} --minimum-load-balancer-capacity CapacityUnits={units}"
 
 
 def _modify_command(topology: Topology, balancer: ExistingResource) -> str:
