@@ -1,1 +1,1 @@
-"""Judges whether a host's services work. `units` and `probe` run on the host, and `ask` sends `units` there."""
+"""Judges whether a host's services work. `ask` sends `units` and `answers` to the host, and `probe` runs there too."""

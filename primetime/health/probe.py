@@ -6,39 +6,20 @@ Its text is sent to the host, so it imports only the standard library of Python 
 from __future__ import annotations
 
 import json
-import socket
-import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from primetime.health import units
-
-
-def exchange(address: str, port: int, request: str, wait_s: float, delay_s: float) -> str | None:
-    """Send a request after a delay. Returns the answer, which is empty for a closed port, or None after a timeout."""
-    time.sleep(delay_s)
-    answer = b""
-    try:
-        with socket.create_connection((address, port), wait_s) as connection:
-            connection.sendall(request.encode("latin-1"))
-            answer = connection.recv(65536)
-            while answer.startswith(b"HTTP/") and (more := connection.recv(65536)):
-                answer += more
-    except TimeoutError:
-        if not answer:
-            return None
-    except OSError:
-        pass
-    return answer.decode(errors="replace")
+from primetime.health import answers, units
 
 
 def exchange_all(requests: dict[str, Any]) -> dict[str, str | None]:
-    """Send all requests at once. Each is the list of arguments for `exchange`."""
+    """Send all requests at once. Each is the list of arguments for `answers.exchange`."""
     with ThreadPoolExecutor(len(requests) or 1) as pool:
-        return dict(zip(requests, pool.map(lambda words: exchange(*words), requests.values()), strict=True))
+        given = pool.map(lambda words: answers.exchange(*words), requests.values())
+        return dict(zip(requests, given, strict=True))
 
 
 def read_files(paths: Sequence[str]) -> dict[str, str]:
@@ -69,8 +50,8 @@ def list_installed(record: str) -> list[str]:
 def look(names: list[str], requests: dict[str, Any], record: str, files: Sequence[str] = ()) -> dict[str, Any]:
     """`units` has a verdict for each of `names`, and for each other unit of a role that has failed."""
     with ThreadPoolExecutor(1) as pool:
-        answers = pool.submit(exchange_all, requests)
+        asking = pool.submit(exchange_all, requests)
         others = [name for name in list_installed(record) if {name, name.removesuffix(".service")}.isdisjoint(names)]
         verdicts = [unit for unit in units.read([*names, *others]) if unit.name in names or unit.has_failed]
-        seen = {"units": verdicts, "sockets": units.run("ss", "-Hltun"), "answers": answers.result()}
+        seen = {"units": verdicts, "sockets": units.run("ss", "-Hltun"), "answers": asking.result()}
     return {**seen, "files": read_files(files)} if files else seen

@@ -22,12 +22,15 @@ LIFE_AFTER_CRASH_S = 5.0  # or this long after systemd has had to restart it
 BUSY_S = 20.0  # one that does not report its readiness is still starting while it computes, at most this long
 IDLE_POLLS = 3
 CRASHING_S = 3.0  # by default, a service may crash for this long, for example until its port is free
+LONGEST_START_S = 600.0  # for a unit that has a longer limit, or none
 PROPERTIES = (
     *("LoadState", "UnitFileState", "ActiveState", "SubState", "Result", "Job", "Type", "RemainAfterExit"),
     *("TriggeredBy", "ConditionResult", "ConditionTimestampMonotonic", "RestartUSec", "NRestarts"),
     *("MainPID", "InvocationID", "ExecMainStartTimestampMonotonic", "ExecStartPost"),
 )
 _ACTIVE = ("active", "reloading", "refreshing")
+_ENABLED = ("enabled", "enabled-runtime")  # a generator enables below /run, as for Debian's PostgreSQL
+_SECONDS = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60}
 _MINUTE_OR_MORE = re.compile(r"\d+(min|h|d|w)")
 
 State = Literal["up", "done", "starting", "crashing", "hung", "down", "absent"]
@@ -61,7 +64,7 @@ class Unit(NamedTuple):
 def judge(name: str, shown: Properties, now_s: float, ran_before: bool = False) -> Unit:
     """The verdict by one reading of PROPERTIES. With `ran_before`, a process that has ended is no finished job."""
     age_s = now_s - int(shown["ExecMainStartTimestampMonotonic"] or 0) / 1e6
-    unit = Unit(name, "down", shown["ActiveState"] or "unknown", age_s, False, shown["UnitFileState"] == "enabled")
+    unit = Unit(name, "down", shown["ActiveState"] or "unknown", age_s, False, shown["UnitFileState"] in _ENABLED)
     if shown["ActiveState"] in _ACTIVE:
         is_crashing = int(shown["NRestarts"] or 0) > 1 and age_s < LIFE_AFTER_CRASH_S
         return unit._replace(state="crashing", why="restarting") if is_crashing else unit._replace(state="up")
@@ -137,7 +140,7 @@ class _Start:
             return (is_replaced or _awaits_restart(shown)) and self._has_crashed_too_long()
         if unit.state != "up" or shown["MainPID"] in ("", "0"):
             return unit.state != "starting"
-        self._idle_polls = 0 if _is_computing(shown["MainPID"]) else self._idle_polls + 1
+        self._idle_polls = 0 if is_computing(shown["MainPID"]) else self._idle_polls + 1
         reports_readiness = shown["Type"].startswith("notify") or bool(shown["ExecStartPost"])
         is_ready = reports_readiness or self._idle_polls >= IDLE_POLLS or unit.age_s >= BUSY_S
         return is_ready and unit.age_s >= (LIFE_AFTER_CRASH_S if int(shown["NRestarts"] or 0) else LIFE_S)
@@ -146,6 +149,24 @@ class _Start:
         if self._first_crash is None:
             self._first_crash = time.monotonic()
         return time.monotonic() - self._first_crash >= self._crashing_s
+
+
+def start_limit_s(name: str) -> float:
+    """The time that a unit allows for its start. systemd prints it like `1min 30s`, `2h` or `infinity`."""
+    [shown] = show([name], ("TimeoutStartUSec",))
+    parts = re.findall(r"([\d.]*)([a-z]+)", shown["TimeoutStartUSec"])
+    seconds = sum(float(number or 1) * _SECONDS.get(unit, math.inf) for number, unit in parts)
+    return min(seconds, LONGEST_START_S)
+
+
+def list_processes(name: str) -> list[str]:
+    """The ids of a unit's processes."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # it has just ended
+            if re.search(rf"/{re.escape(name)}(/|$)", (process / "cgroup").read_text(), re.MULTILINE):
+                found.append(process.name)
+    return found
 
 
 def list_services(*options: str) -> list[str]:
@@ -163,7 +184,7 @@ def list_daemons() -> list[str]:
     names = [unit.name for unit in read(list_services("--state=running")) if unit.state == "up"]
     daemons = []
     for name, shown in zip(names, show(names, ("UnitFileState", "FragmentPath")), strict=True):
-        is_installed = shown["UnitFileState"] == "enabled" or shown["FragmentPath"].startswith("/etc/")
+        is_installed = shown["UnitFileState"] in (*_ENABLED, "generated") or shown["FragmentPath"].startswith("/etc/")
         if is_installed and "getty" not in name:
             daemons.append(name)
     return daemons
@@ -240,7 +261,7 @@ def _list_suspended_groups() -> str:
     return groups
 
 
-def _is_computing(pid: str) -> bool:
+def is_computing(pid: str) -> bool:
     """Whether a thread of a process runs, or waits for a CPU or a disk."""
     with suppress(OSError):  # it has just ended
         return any(_state_of(thread) in (b"R", b"D") for thread in Path("/proc", pid, "task").iterdir())

@@ -17,6 +17,7 @@ from primetime.drivers.ssh.site import PYTHON, source_of_call
 from primetime.health import probe
 from primetime.health.units import Unit
 from primetime.inventory.model import SILENT, Inventory
+from primetime.rolespec import probes
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.settings import settings_classes
@@ -26,9 +27,6 @@ RUNNING = "running"
 NEVER_CONVERGED = "never converged"
 RESPONSE_S = 3.0
 _SOCKET = re.compile(r"^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) ", re.MULTILINE)
-_GET = "GET {} HTTP/1.0\r\nHost: localhost\r\n\r\n"
-# For roles without a `probe`, by protocol. These need no login and little work. Any answer shows that it runs.
-_PROBES = {"redis": "PING\r\n", **dict.fromkeys(("http", "hadoop", "tls"), _GET.format("/-/healthy"))}
 
 
 class Page(NamedTuple):
@@ -120,28 +118,18 @@ def _units_of(node: NodeSpec) -> dict[str, str]:
 
 
 def _requests(address: str, endpoints: list[tuple[str, Endpoint]], pages: tuple[Page, ...]) -> dict[str, Any]:
-    """The arguments of `probe.exchange`, by port for probes, and by page."""
+    """The arguments of `answers.exchange`, by port for probes, and by page."""
     requests: dict[str, Any] = {}
     wait_s = ssh.login_limit(RESPONSE_S)
     for group, endpoint in endpoints:
         where = "127.0.0.1" if endpoint.loopback else address, endpoint.port
         of_group = [other for owner, other in endpoints if owner == group]
-        if request := _probe_for(group, endpoint, of_group):
+        if request := probes.request_for(settings_classes()[group], endpoint, of_group):
             requests[str(endpoint.port)] = *where, request, wait_s, 0.0
         for page in pages:
             if page[:2] == (group, endpoint.name):
-                requests[str(page)] = *where, _GET.format(page.path), wait_s - page.delay_s, page.delay_s
+                requests[str(page)] = *where, probes.GET.format(page.path), wait_s - page.delay_s, page.delay_s
     return requests
-
-
-def _probe_for(group: str, endpoint: Endpoint, of_group: list[Endpoint]) -> str:
-    """A port for metrics is preferred, since a proxy's other ports also wait for the service behind it."""
-    if declared := settings_classes()[group].probe:
-        request = _GET.format(declared) if declared.startswith("/") else declared
-        return request if endpoint == of_group[0] else ""
-    if any(other.scrape for other in of_group) and not (endpoint.scrape or endpoint.loopback):
-        return ""
-    return _PROBES.get(endpoint.protocol, "")
 
 
 def _look(host: ssh.Host, units: list[str], requests: dict[str, Any], files: Sequence[str] = ()) -> Any:
@@ -197,7 +185,7 @@ def _answer_faults(
         answer = answers.get(str(endpoint.port), "")
         if answer is None:
             own = [unit for unit, owner in units.items() if owner == group]
-            unit = next((unit for unit in own if len(own) == 1 or unit.endswith(endpoint.name)), "")
+            unit = probes.service_of(own, endpoint)
             yield Fault(group, f"{unit or label(group)} does not answer", unit, is_hung=True)
         elif answer and (problem := settings_classes()[group].judge_probe(answer)):
             yield Fault(group, problem)

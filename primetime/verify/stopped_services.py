@@ -1,4 +1,4 @@
-"""Finds services that a converge has left down: those of the roles, and all others that ran before it."""
+"""Finds services that a converge has left down or silent: those of the roles, and all others that ran before it."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from primetime.inventory.records import maintenance
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology
-from primetime.verify import runner
-from primetime.verify.live_node import live_node
+from primetime.verify import runner, silent_services
+from primetime.verify.live_node import LiveNode, live_node
 from primetime.verify.ssh_backend import Unreachable
 from primetime.verify.unit_survey import shell_of
 
@@ -44,17 +44,22 @@ def _find(report: ConvergeReport, topology: Topology, here: bool) -> list[Failur
     if not specs:
         return []
 
-    def examine(spec: NodeSpec) -> list[Failure]:
+    def examine(spec: NodeSpec, node: LiveNode) -> list[Failure]:
         def run(command: str) -> str:
             if isinstance(host := hosts[spec.name], Unreachable):
                 raise host
             return shell_of(host)(command)
 
         ran_before = [unit.removesuffix(".service") for name, unit in report.ran_before if name == spec.name]
+        # A host that converges itself may be ahead of the hosts that its services need.
+        started = [unit for name, unit in report.first_starts if name == spec.name and not here]
         titles = _titles(spec, report)
         try:
+            up, down = watch(run, list(titles), ran_before)
+            is_changed = any(name == spec.name for name, _ in report.changes)
+            silent = silent_services.watch(run, node, up, started, _timeout_s()) if is_changed and not down else {}
             failures = []
-            for unit, why in watch(run, list(titles), ran_before).items():
+            for unit, why in (down | silent).items():
                 said = f"{why}, and nothing was put back\n{_journal(run, unit, topology)}"
                 failures.append(Failure(spec.name, f"{titles[unit]}Keep {unit} running", said))
             return failures
@@ -64,7 +69,7 @@ def _find(report: ConvergeReport, topology: Topology, here: bool) -> list[Failur
 
     nodes = [live_node(inventory, spec, away) for spec in specs]
     with ThreadPoolExecutor(runner.MAX_PARALLEL_CHECKS) as pool, runner.connected(nodes, pool, inventory.down) as hosts:
-        return [failure for failures in pool.map(examine, specs) for failure in failures]
+        return [failure for failures in pool.map(examine, specs, nodes) for failure in failures]
 
 
 def _titles(spec: NodeSpec, report: ConvergeReport) -> dict[str, str]:
@@ -76,21 +81,28 @@ def _titles(spec: NodeSpec, report: ConvergeReport) -> dict[str, str]:
     return {unit: title for unit, title in titles.items() if unit != "ssh"}  # a server's owner decides how sshd starts
 
 
-def watch(run: Run, names: list[str], ran_before: Sequence[str] = ()) -> dict[str, str]:
-    """Wait until each unit is up or down. Returns the reason for each one that should run, and does not."""
+def watch(run: Run, names: list[str], ran_before: Sequence[str] = ()) -> tuple[set[str], dict[str, str]]:
+    """Wait until each unit is up or down. Returns those that are up, and the reason for each that should be."""
+    up: set[str] = set()
     down: dict[str, str] = {}
-    for _ in attempts(min(TIMEOUT_S * load_factor(), MAX_TIMEOUT_S), 0):
+    for _ in attempts(_timeout_s(), 0):
         units = ask.settle(run, names, ran_before, ROUND_S)
         for unit in units:
             down.pop(unit.name, None)
-            if unit.state == "crashing":
+            if unit.state == "up":
+                up.add(unit.name)
+            elif unit.state == "crashing":
                 down[unit.name] = "after the converge, it exits again and again"
             elif unit.state == "hung" or (unit.state == "down" and unit.is_due):
                 down[unit.name] = f"after the converge, it is {unit.why}"
         names = [unit.name for unit in units if unit.state in ("starting", "crashing")]
         if not names:
             break
-    return down
+    return up, down
+
+
+def _timeout_s() -> float:
+    return min(TIMEOUT_S * load_factor(), MAX_TIMEOUT_S)
 
 
 def _journal(run: Run, unit: str, topology: Topology) -> str:

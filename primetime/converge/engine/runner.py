@@ -43,6 +43,7 @@ from primetime.converge.origins import parts_of
 from primetime.converge.project_code import loading, ordinary_packages, repetition, services
 from primetime.converge.project_code.prediction import ProjectPredictor
 from primetime.converge.project_code.state import ProjectState
+from primetime.converge.put_back import watch
 from primetime.converge.removal.operations import Removals
 from primetime.core import host_knowledge, program
 from primetime.core.errors import NotAsDeclared, PrimetimeError
@@ -123,6 +124,7 @@ class Run:
             "always_runs": repetition.declared_among([(each.host, each.operation) for each in changed], self.state),
             "services": services.kept_running(self.state),
             "ran_before": ran_before.list_services(),
+            "first_starts": watch.list_first_starts(self.state),
             "role_errors": self.state.role_errors,
             "warnings": [*self.state.warnings, *masked_secrets.list_warnings()],
             "plan": plan,

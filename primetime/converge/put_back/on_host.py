@@ -1,20 +1,24 @@
 """Keeps a service's files before a change, tries the new ones, and puts the kept ones back after a failure.
 
 A trial and its way back are one process, which goes on if the converge is interrupted. A failure ends it with a message
-and exit code 1. Its text is sent to the host, so it imports only the standard library of Python 3.10.
+and exit code 1. Only the control machine can settle a doubt, so the trial then returns it, and is called again with the
+verdict. Its text is sent to the host, so it imports only the standard library of Python 3.10.
 """
 
 from __future__ import annotations
 
 import fcntl
 import os
+import re
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from typing import Any, NamedTuple
 
-from primetime.converge.put_back import kept_files, outcome
+from primetime.converge.put_back import baseline, kept_files, outcome
 from primetime.health import units
 
 LOCK = "/run/primetime-kept.lock"
@@ -22,6 +26,21 @@ AWAITS_LOGIN = "/run/primetime-awaits-login"  # a new login deletes it, which co
 PROVEN_S = 60  # a process that systemd has started after a crash has accepted its files when it is this old
 NAMED_FILES = 5
 PUT_BACK = "Its last working files were put back"
+
+Failure = tuple[str, list[str]]  # the problem, and the lines of its cause
+Doubts = dict[str, Any]  # changed `answers` by port, and the cause for each dependent that has `stopped`
+
+
+class Expected(NamedTuple):
+    """`probes` and `idle_s` are for baseline.py. With `is_judged`, the role has to see an answer that has changed.
+
+    `later` are the services that may still have a trial of their own in this converge.
+    """
+
+    probes: Sequence[Mapping[str, Any]] = ()
+    idle_s: float = 0
+    is_judged: bool = False
+    later: Sequence[str] = ()
 
 
 def save(service: str, keys: Sequence[str], risk: str, secrets: Mapping[str, str]) -> None:
@@ -58,7 +77,14 @@ def unfinished(service: str) -> list[str]:
     return [key for key in kept.entries if key not in accepted]
 
 
-def start(service: str, command: str, versions: Sequence[str], login_within_s: float = 0) -> None:
+def start(
+    service: str,
+    command: str,
+    versions: Sequence[str],
+    login_within_s: float = 0,
+    expected: Mapping[str, Any] | None = None,
+    verdict: Failure | bool | None = None,
+) -> Doubts:
     """Run a command that starts or restarts the service. `versions` are the folders of the declared bundles.
 
     With `login_within_s`, the change is also undone unless a new login follows in that time.
@@ -67,14 +93,16 @@ def start(service: str, command: str, versions: Sequence[str], login_within_s: f
     restart = command.replace("systemctl start ", "systemctl restart ")
     with _kept(service) as kept:
         keys = list(kept.entries)
-        problem = f"{service} does not start"
-        cause = outcome.start(unit, command)
-        if not cause and keys and login_within_s and not _await_login(login_within_s):
-            problem = f"{service} admits no new login"
-            cause = [f"none has arrived within {login_within_s:.0f} s"]
-        if cause:
-            _fail(problem, keys, cause, _go_back(service, kept, keys, versions, lambda: outcome.start(unit, restart)))
-        kept.forget(keys)
+
+        def attempt() -> Failure | None:
+            if cause := outcome.start(unit, command):
+                return f"{service} does not start", cause
+            if keys and login_within_s and not _await_login(login_within_s):
+                return f"{service} admits no new login", [f"none has arrived within {login_within_s:.0f} s"]
+            return None
+
+        trial = _Trial(service, kept, keys, versions, expected)
+        return trial.run(attempt, partial(outcome.start, unit, restart), verdict)
 
 
 def _await_login(within_s: float) -> bool:
@@ -89,22 +117,108 @@ def _await_login(within_s: float) -> bool:
 
 
 def reload(
-    service: str, command: str, versions: Sequence[str], roots: Sequence[str], loaded: str, refusal: str
-) -> None:
+    service: str,
+    command: str,
+    versions: Sequence[str],
+    roots: Sequence[str],
+    loaded: str,
+    refusal: str,
+    expected: Mapping[str, Any] | None = None,
+    verdict: Failure | bool | None = None,
+) -> Doubts:
     """Run a command that lets the service read the files in `roots` again."""
     unit = _unit(service)
     with _kept(service) as kept:
         keys = [key for key in kept.entries if kept_files.is_within_any(key, roots)]
+        trial = _Trial(service, kept, keys, versions, expected)
         invocation = outcome.state_of(unit)["InvocationID"]
-        reloading = outcome.Reload(unit, command, loaded, refusal)
+        reloading = outcome.Reload(unit, command, loaded, refusal, trial.before.dependents)
+
+        def attempt() -> Failure | None:
+            cause = reloading.attempt()
+            return (f"{service} does not reload", cause) if cause else None
 
         def recover() -> list[str]:
             has_survived = _is_up(service) and outcome.state_of(unit)["InvocationID"] == invocation
             return reloading.attempt() if has_survived else outcome.start(unit, f"systemctl restart {unit}")
 
-        if cause := reloading.attempt():
-            _fail(f"{service} does not reload", keys, cause, _go_back(service, kept, keys, versions, recover))
-        kept.forget(keys)
+        return trial.run(attempt, recover, verdict)
+
+
+class _Trial:
+    """The changes `keys` are accepted when the service and its dependents work as before."""
+
+    def __init__(
+        self,
+        service: str,
+        kept: kept_files.KeptFiles,
+        keys: list[str],
+        versions: Sequence[str],
+        expected: Mapping[str, Any] | None,
+    ) -> None:
+        self._service = service
+        self._kept = kept
+        self._keys = keys
+        self._versions = versions
+        self._expected = Expected(**(expected or {}))
+        self._since = time.time()
+        self._doubts: Doubts = {}
+        self.before = baseline.Baseline(service, self._expected.probes)
+
+    def run(
+        self, attempt: Callable[[], Failure | None], recover: Callable[[], list[str]], verdict: Failure | bool | None
+    ) -> Doubts:
+        """With a `verdict`, the attempt has been made. It is True, or else the failure."""
+        if verdict is None:
+            self.before.store()
+            verdict = attempt() or self._examine()
+        if isinstance(verdict, tuple | list):
+            problem, cause = verdict
+            ending = _go_back(self._service, self._kept, self._keys, self._versions, partial(self._recover, recover))
+            _fail(problem, self._keys, cause, ending)
+        if not self._doubts:
+            self._kept.forget(self._keys)
+            baseline.discard(self._service)
+        return self._doubts
+
+    def _examine(self) -> Failure | None:
+        unit = _unit(self._service)
+        answers, silences = self.before.await_answers(self.before.list_due(with_new_ports=True), self._expected.idle_s)
+        if silences:
+            return f"{self._service} does not answer", [*outcome.explain(unit, self._since), *silences]
+        self.before.start_dependents(of_this_trial=False)
+        stopped = {name: outcome.explain(name, self._since) for name in self.before.await_dependents()}
+        for name, cause in stopped.items():
+            if name.removesuffix(".service") not in self._expected.later:
+                return stopped_dependent(self._service, name, cause)
+        changed = self._list_changed(answers) if self._expected.is_judged else {}
+        self._doubts = {"answers": changed, "stopped": stopped} if changed or stopped else {}
+        return None
+
+    def _list_changed(self, answers: Mapping[str, str | None]) -> dict[str, list[str]]:
+        """Port → the earlier and the present answer. HTTP's headers have the time, so they do not count."""
+        changed = {}
+        for port, answer in answers.items():
+            earlier = self.before.answers.get(port) or ""
+            if answer and _without_headers(answer) != _without_headers(earlier):
+                changed[port] = [earlier, answer]
+        return changed
+
+    def _recover(self, recover: Callable[[], list[str]]) -> list[str]:
+        """Returns the cause if something does not work on the earlier files either."""
+        if cause := recover():
+            return cause
+        _, silences = self.before.await_answers(self.before.list_due(with_new_ports=False), self._expected.idle_s)
+        self.before.start_dependents(of_this_trial=True)
+        return silences or [f"{name} does not run" for name in self.before.await_dependents()]
+
+
+def stopped_dependent(service: str, name: str, cause: list[str]) -> Failure:
+    return f"{name.removesuffix('.service')}, which depends on {service}, does not run", cause
+
+
+def _without_headers(answer: str) -> str:
+    return re.sub(r"(?s)^(HTTP/[^\r]*).*?\r\n\r\n", r"\1", answer)
 
 
 def withdraw(service: str, versions: Sequence[str]) -> bool:
@@ -125,7 +239,13 @@ def _kept(service: str) -> Iterator[kept_files.KeptFiles]:
         fcntl.flock(lock, fcntl.LOCK_EX)
         kept = kept_files.KeptFiles(service)
         kept.forget(_list_accepted(service, kept))
-        yield kept
+        try:
+            if not kept.entries:
+                baseline.discard(service)
+            yield kept
+        finally:
+            if not kept.entries:
+                baseline.discard(service)
 
 
 def _list_accepted(service: str, kept: kept_files.KeptFiles) -> list[str]:
@@ -136,7 +256,7 @@ def _list_accepted(service: str, kept: kept_files.KeptFiles) -> list[str]:
     may_be_crashing = outcome.state_of(unit.name)["NRestarts"] not in ("", "0") and unit.age_s < PROVEN_S
     if may_be_crashing or unit.state != "up":
         return []
-    started = time.time() - unit.age_s
+    started = 0 if baseline.is_on_trial(service) else time.time() - unit.age_s
     return [key for key in kept.entries if kept.changed_at(key) < started or kept.is_untouched(key)]
 
 

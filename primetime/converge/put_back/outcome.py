@@ -9,7 +9,9 @@ import json
 import re
 import subprocess
 import time
+from collections.abc import Sequence
 
+from primetime.converge.put_back import signalled
 from primetime.health import units
 
 POLL_S = 0.2
@@ -50,29 +52,49 @@ def start(unit: str, command: str) -> list[str]:
     return _cause([*(first_attempt or [line for _, line in journal]), *output.splitlines()])
 
 
-class Reload:
-    """The output of the shell command `loaded` changes with each reload. `refusal` matches a line of the journal."""
+def explain(unit: str, since: float) -> list[str]:
+    """The last lines of a unit's journal, as the cause of a failure."""
+    return _cause([line for _, line in _journal(unit, since)])
 
-    def __init__(self, unit: str, command: str, loaded: str, refusal: str) -> None:
+
+class Reload:
+    """The output of the shell command `loaded` changes with each reload. `refusal` matches a line of the journal.
+
+    Without them, signalled.py says whether the service has taken its files. `parts` may reload with it.
+    """
+
+    def __init__(self, unit: str, command: str, loaded: str, refusal: str, parts: Sequence[str] = ()) -> None:
         self._unit = unit
+        self._units = [unit, *parts]
         self._command = command
-        self._refusal = re.compile(refusal) if refusal else None
+        self._refusal = re.compile(refusal or signalled.REFUSAL)
         has_answered, self._before = run(loaded or "false")
         self._loaded = loaded if has_answered else ""  # a project's copy of the unit may have another address
 
     def attempt(self) -> list[str]:
         """Returns the cause if the service refuses its files, or goes down."""
         since = time.time()
+        self._logs = signalled.ErrorLogs(self._units)
+        workers = None if self._loaded else signalled.Workers(self._unit)
         is_done, output = run(self._command)
-        if is_done and self._loaded:
-            is_done, output = self._wait_until_loaded(since)
+        if is_done and workers:
+            is_done, output = self._wait_until_taken(workers, since, output)
         elif is_done:
-            time.sleep(units.LIFE_S)
-            is_done = stays_up(self._unit)
+            is_done, output = self._wait_until_loaded(since)
         refusals = self._find_refusals(since)
         if is_done and not refusals:
             return []
-        return _cause([*(line for _, line in _journal(self._unit, since)), *output.splitlines()])
+        return _cause([*self._read_log(since), *output.splitlines()])
+
+    def _wait_until_taken(self, workers: signalled.Workers, since: float, output: str) -> tuple[bool, str]:
+        """A service without an answer to the signal must survive it, and so must the workers that it starts."""
+        deadline = time.monotonic() + RELOAD_S
+        while workers.may_be_renewed() and time.monotonic() < deadline and not self._find_refusals(since):
+            time.sleep(POLL_S)
+        time.sleep(units.LIFE_S)
+        if not stays_up(self._unit):
+            return False, output
+        return (True, "") if workers.are_renewed() else (False, "no worker runs on the new files")
 
     def _wait_until_loaded(self, since: float) -> tuple[bool, str]:
         unanswered = 0
@@ -90,9 +112,10 @@ class Reload:
         return False, f"it has not confirmed the reload within {RELOAD_S:.0f} s"
 
     def _find_refusals(self, since: float) -> list[str]:
-        if not self._refusal:
-            return []
-        return [line for _, line in _journal(self._unit, since) if self._refusal.search(line)]
+        return [line for line in self._read_log(since) if self._refusal.search(line)]
+
+    def _read_log(self, since: float) -> list[str]:
+        return [*(line for _, line in _journal(self._unit, since)), *self._logs.read_new_lines()]
 
 
 def _journal(unit: str, since: float) -> list[tuple[str, str]]:

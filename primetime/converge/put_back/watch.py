@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain, islice
 from typing import Any
@@ -30,6 +30,7 @@ from pyinfra.facts.server import Command
 from primetime.converge import host_programs
 from primetime.converge.put_back import kept_files, on_host
 from primetime.converge.put_back.changes import Change, list_versions
+from primetime.converge.put_back.expectations import Expectation
 from primetime.converge.restart import is_active, state_of
 from primetime.core.masking import masked
 from primetime.drivers.ssh.site import PYTHON, source_of_call
@@ -75,6 +76,14 @@ def is_tried(of: Host, op_hash: str) -> bool:
     return any(op_hash in each.trials for each in _watches.get(of, {}).values())
 
 
+def list_first_starts(of: State) -> list[tuple[str, str]]:
+    """(host, service) of each one that has been started without a trial."""
+    starts = []
+    for this in of.inventory:
+        starts += [(str(this.name), name) for name, each in _watches.get(this, {}).items() if each.is_first_started]
+    return starts
+
+
 def list_readers(of: Host, path: str) -> dict[str, str]:
     """Service → `restart` or `reload`, for those that a change of this file concerns."""
     readers = {}
@@ -118,10 +127,13 @@ class Watch:
     has_started: Callable[[], bool] = lambda: False  # for an `_if`: whether this converge has started or restarted it
     undone: set[str] = field(default_factory=set)  # the hashes of the operations whose files were put back
     needs_login: bool = False  # whether a new login must confirm each restart, since the service could prevent it
+    may_refuse: bool = False  # whether any answer is good, since it cannot serve until other hosts have restarted
+    is_first_started: bool = False
     trials: set[str] = field(default_factory=set)  # the hashes of the operations that start or reload it
     applied_by: set[tuple[str, str]] = field(default_factory=set)  # (root of a change, `restart` or `reload`)
     deleted: list[str] = field(default_factory=list)  # files that are no longer declared, which a reload tries too
     _saved: dict[str, str] = field(default_factory=dict)  # the hash of each operation that has saved files → its root
+    _writes: list[tuple[OperationMeta, Commands]] = field(default_factory=list)
     _is_withdrawn: bool = False  # it has its files back, because another host has failed
     _failure: Result | None = None
 
@@ -132,6 +144,7 @@ class Watch:
             if data := _data_of(operation):
                 change = Change.of(data, min(state.get_op_meta(operation._hash).names))
                 roots.append(change.root)
+                self._writes.append((operation, data.command_generator))
                 if self._can_go_back:
                     data.command_generator = partial(self._saving, data.command_generator, change, operation._hash)
         self.applied_by |= {(root, "reload" if by_reload else "restart") for root in roots}
@@ -198,6 +211,7 @@ class Watch:
         is_first_start = trial.function == "start" and not self._can_go_back
         if is_first_start:
             is_done, output = self._without_start_limit(command).execute(this.state, this, given)
+            self.is_first_started = True
         else:
             is_done, output = self._run_trial(command, trial, this, given)
         if is_done:
@@ -219,12 +233,50 @@ class Watch:
         return StringCommand(f"systemctl reset-failed {shlex.quote(self.service)};", command)
 
     def _run_trial(self, command: StringCommand, trial: _Trial, this: Host, given: Any) -> Result:
+        expectation = Expectation.of(self.service, this)
+        if self.may_refuse:
+            expectation = replace(expectation, judge=None)
+        expected = expectation.for_host(has_all_files=not self._list_later_writes())
+        if later := [name for name, other in _watches[this].items() if other is not self and other._is_ahead(this)]:
+            expected["later"] = later
         arguments = {"command": command.get_raw_value(), "versions": list_versions(this), **trial.arguments}
         if "roots" in arguments:
             arguments["roots"] = [*arguments["roots"], *self.deleted]
+        arguments |= {"expected": expected} if expected else {}
+        is_done, output = self._attempt(trial, arguments, this, given)
+        doubts = json.loads(output.stdout_lines[-1]) if is_done and output.stdout_lines else {}
+        if not doubts:
+            return is_done, output
+        verdict = self._settle(doubts, expectation, this)
+        result: Result = self._call(trial.function, **arguments, verdict=verdict).execute(this.state, this, given)
+        return result
+
+    def _settle(self, doubts: on_host.Doubts, expectation: Expectation, this: Host) -> on_host.Failure | bool:
+        """A dependent may fail on new files of its own, or need them for this change. Then its own trial decides."""
+        for unit, cause in doubts["stopped"].items():
+            if not _watches[this][unit.removesuffix(".service")]._has_own_change():
+                return on_host.stopped_dependent(self.service, unit, cause)
+        problems = expectation.await_good_answers(this, doubts["answers"])
+        return (f"{self.service} fails its probe", problems) if problems else True
+
+    def _is_ahead(self, this: Host) -> bool:
+        """Whether an operation that may start or reload the service is still to run."""
+        operations = filter(None, map(this.state.ops[this].get, self.trials))
+        return not all(data.operation_meta.is_complete() for data in operations)
+
+    def _has_own_change(self) -> bool:
+        try:
+            return bool(self._saved or self.unfinished) or any(list(write()) for write in self._list_later_writes())
+        except RuntimeError:  # its `_if` depends on an operation that has not run yet
+            return True
+
+    def _list_later_writes(self) -> list[Commands]:
+        return [commands for operation, commands in self._writes if not operation.is_complete()]
+
+    def _attempt(self, trial: _Trial, arguments: dict[str, Any], this: Host, given: Any) -> Result:
         logins = []
         if self.needs_login:
-            arguments["login_within_s"] = LOGIN_WITHIN_S
+            arguments = {**arguments, "login_within_s": LOGIN_WITHIN_S}
             logins.append(gevent.spawn(_confirm_by_login, this))
         try:
             result: Result = self._call(trial.function, **arguments).execute(this.state, this, given)

@@ -19,6 +19,11 @@ def test_a_file_that_is_newer_than_the_last_reload_is_reloaded(monkeypatch, is_u
     assert reloads.due("trial", unchanged, reads=["/etc/trial"], has_started=lambda: has_started)() is is_due
 
 
+@pytest.fixture(autouse=True)
+def no_processes(monkeypatch):
+    answer_with(monkeypatch, lambda _: "MainPID=0")
+
+
 OLD = (True, "loaded at 1")
 NEW = (True, "loaded at 2")
 SILENT = (False, "connection refused")

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.converge.put_back import kept_files, on_host, outcome
+from primetime.converge.put_back import baseline, kept_files, on_host, outcome
 from primetime.health import units
 from tests.support.unit_states import answer_with
 
@@ -31,6 +31,7 @@ class Service:
         monkeypatch.setattr(kept_files, "FOLDER", str(folder / "kept"))
         for name in ("LOCK", "AWAITS_LOGIN"):
             monkeypatch.setattr(on_host, name, str(folder / name))
+        monkeypatch.setattr(baseline, "NOTE", str(folder / "trial-{}.json"))
         answer_with(monkeypatch, self._show)
         monkeypatch.setattr(outcome, "run", lambda words: self.calls.append(" ".join(words)))
         monkeypatch.setattr(outcome, "start", lambda _, command: self._load(command))

@@ -64,6 +64,8 @@ class Hosts:
             return True, json.dumps(self.unfinished)
         if call or line.startswith(("write", "prepare", "reload", "systemctl")):
             self.calls.append(f"{host} {line}")
+        if call and "verdict" in arguments:
+            return True, "{}"
         return self.answers.get(f"{host} {line}", (True, ""))
 
     def prepare(self, *lines, only="a"):
@@ -228,6 +230,27 @@ def test_a_host_without_the_failed_operation_keeps_its_files(hosts):
     hosts.answers["a start"] = PUT_BACK
     assert hosts.converge(CHANGE, "host.name == 'a' and restart(_serial=True)", only="ab").endswith(PUT_BACK[1])
     assert "b withdraw" not in hosts.calls
+
+
+@pytest.mark.parametrize(
+    ("mail", "verdict"),
+    [
+        ("mail.try_starts(server.shell('true'))", ["mail, which depends on shop, does not run", ["refused"]]),
+        ("mail.keep_before(put('/mail')); mail.try_starts(server.shell('true'))", True),
+    ],
+)
+def test_a_dependent_that_stops_fails_the_trial_unless_its_own_files_change_too(hosts, mail, verdict):
+    hosts.answers["a start"] = True, json.dumps({"answers": {}, "stopped": {"mail.service": ["refused"]}})
+    hosts.converge(CHANGE, "restart()", "mail = watch('mail')", mail)
+    assert hosts.arguments["start"]["expected"] == {"later": ["mail"]}
+    assert hosts.arguments["start"]["verdict"] == verdict
+
+
+@pytest.mark.parametrize(("state", "first_starts"), [("active", []), ("inactive", [("a", "shop")])])
+def test_a_start_without_a_trial_is_reported(hosts, state, first_starts):
+    hosts.state = state
+    hosts.converge(CHANGE, "restart()")
+    assert watch.list_first_starts(hosts.converging) == first_starts
 
 
 def test_an_upload_is_no_trial(hosts):

@@ -15,7 +15,7 @@ from primetime.core.terminal.console import Console
 from primetime.drivers.ssh import site, surveys
 from primetime.drivers.ssh.login import Login, Server
 from primetime.drivers.ssh.site import UNREACHABLE, Site
-from primetime.health import probe
+from primetime.health import answers
 from primetime.inventory import availability, service_health
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.providers.base import Status
@@ -93,8 +93,8 @@ def test_status_answers_before_a_late_login_ends_but_exits_by_it(logins, monkeyp
 def test_a_port_that_is_open_but_never_answers_differs_from_a_closed_one():
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
-        assert probe.exchange(*address, "PING", 0.05, 0) is None
-    assert probe.exchange(*address, "PING", 60, 0) == ""
+        assert answers.exchange(*address, "PING", 0.05, 0) is None
+    assert answers.exchange(*address, "PING", 60, 0) == ""
 
 
 @pytest.mark.parametrize("meanwhile", [None, urgency.relax], ids=["alone", "after another thread has noticed it"])

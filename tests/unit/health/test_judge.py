@@ -78,7 +78,7 @@ def test_a_start_is_judged_by_what_the_service_does(monkeypatch, states, is_up):
     started = "ExecMainStartTimestampMonotonic=1000000000"
     answer_with(monkeypatch, lambda _: f"{started} {states[min(clock.polls, len(states) - 1)]}")
     monkeypatch.setattr(units, "time", SimpleNamespace(monotonic=lambda: clock.now, sleep=sleep))
-    monkeypatch.setattr(units, "_is_computing", lambda pid: pid == "busy")
+    monkeypatch.setattr(units, "is_computing", lambda pid: pid == "busy")
     assert units.settle(["trial"], ran_before=["trial"])[0].works is is_up
 
 

@@ -64,7 +64,7 @@ def test_a_start_is_decided_neither_early_nor_late(monkeypatch, states, options,
     started = "ExecMainStartTimestampMonotonic=1000000000"
     answer_with(monkeypatch, lambda _: f"{started} {states[min(len(slept), len(states) - 1)]}")
     monkeypatch.setattr(units, "time", SimpleNamespace(monotonic=lambda: 1000 + len(slept) / 2, sleep=slept.append))
-    monkeypatch.setattr(units, "_is_computing", lambda pid: pid == "busy")
+    monkeypatch.setattr(units, "is_computing", lambda pid: pid == "busy")
     assert [unit.name for unit in units.settle(["it"], **options)] == ["it"]
     assert len(slept) + 1 == polls
 
@@ -112,7 +112,7 @@ def test_each_of_several_suspended_services_is_hung(process, tmp_path, monkeypat
 @pytest.mark.parametrize(("threads", "is_computing"), [("SS", False), ("SR", True), ("DS", True), ("", False)])
 def test_a_process_computes_while_any_thread_runs_or_waits_for_a_disk(process, threads, is_computing):
     process("S", *threads)
-    assert units._is_computing("7") is is_computing
+    assert units.is_computing("7") is is_computing
 
 
 def test_a_failed_job_is_not_due_also_while_its_timer_is_stopped(monkeypatch):

@@ -45,7 +45,7 @@ def test_a_service_is_down_if_it_has_ended_or_keeps_crashing(monkeypatch, states
     def run(asked):
         return json.dumps([units.judge("a", next(shown), 1000, "a" in asked["ran_before"])])
 
-    down = stopped_services.watch(run, ["a"], ran_before)
+    _, down = stopped_services.watch(run, ["a"], ran_before)
     assert down == ({"a": f"after the converge, {reason}"} if reason else {})
 
 
@@ -57,14 +57,15 @@ def test_only_undecided_units_are_asked_again_and_a_hung_one_is_down(monkeypatch
     asked = []
     monkeypatch.setattr(stopped_services, "attempts", lambda *_: range(5))
     monkeypatch.setattr(ask, "settle", settle)
-    down = stopped_services.watch(None, ["up", "hung", "starting", "crashing"])
+    up, down = stopped_services.watch(None, ["up", "hung", "starting", "crashing"])
     assert (list(down), asked[1:]) == (["hung"], [["starting", "crashing"]])
+    assert up == {"up", "starting", "crashing"}
 
 
 def test_a_unit_that_is_still_starting_is_not_down_although_it_is_due(monkeypatch):
     monkeypatch.setattr(stopped_services, "attempts", lambda *_: range(1))
     monkeypatch.setattr(ask, "settle", lambda *_: [units.Unit("a", "starting", "waiting for the disk", is_due=True)])
-    assert stopped_services.watch(None, ["a"]) == {}
+    assert stopped_services.watch(None, ["a"]) == (set(), {})
 
 
 @pytest.mark.parametrize(("load_factor", "timeout_s"), [(2, 60), (9, 120)])
@@ -93,7 +94,7 @@ def examine(monkeypatch):
     inventory = SimpleNamespace(topology=SimpleNamespace(nodes=nodes), down={})
     hosts = dict.fromkeys(groups) | {"rebooted": Unreachable("it does not answer")}
     monkeypatch.setattr(stopped_services, "live", lambda *_: inventory)
-    monkeypatch.setattr(stopped_services, "live_node", lambda *_: None)
+    monkeypatch.setattr(stopped_services, "live_node", lambda *_: SimpleNamespace(groups=()))
     monkeypatch.setattr(stopped_services.maintenance, "windows", lambda _: ["away"])
     monkeypatch.setattr(stopped_services.runner, "connected", lambda nodes, *_: nullcontext(hosts) if nodes else None)
     monkeypatch.setattr(stopped_services, "shell_of", lambda _: str)
