@@ -12,7 +12,7 @@ from primetime.core.refusals import Refusal
 from primetime.inventory.records import guard_record, hotfix, review_wording
 from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Provider, provider_for
-from primetime.topology import Topology, optional_groups
+from primetime.topology import Topology, optional_groups, setting_limits
 from primetime.topology.handover import pinned
 from primetime.workflows.change import USUAL, Change, Terms
 from primetime.workflows.commands import FAULT, NEEDS_HOSTS
@@ -116,7 +116,11 @@ def _provider_of(cluster: Topology | Provider) -> Provider:
 
 
 def to_apply(topology: Topology, overrides: Overrides) -> Topology:
-    """The topology itself, or for a hotfix with the applied ones of the guarded values in which it is behind."""
+    """The topology itself, or for a hotfix with the applied ones of the guarded values in which it is behind.
+
+    Raises UsageError for a setting with which a service cannot work.
+    """
+    setting_limits.require(topology)
     if not overrides.hotfix:
         return topology
     with pinned(topology):

@@ -27,7 +27,7 @@ from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import daemons, needs_no_line, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import from_data, problems, settings_classes
-from primetime.topology import Topology, idle_settings, load, logs, own_names, path_of
+from primetime.topology import Topology, idle_settings, load, logs, own_names, path_of, setting_limits
 from primetime.topology.parsing import inheritance, yaml_source
 from primetime.topology.shows import needed_hosts
 from primetime.verify import check_files, collect, drift
@@ -213,6 +213,7 @@ def _topologies(findings: Findings, named: str | None) -> None:
     for file in files:
         with findings.collecting(file):
             topology = load(str(file))
+            findings.problems += [f"{file}: {problem}" for problem in setting_limits.problems(topology)]
             drift.read(drift.exceptions_file(topology.file))
             if changed := topology.settings.get("monitoring_alerts"):
                 alerts.of((), changed)

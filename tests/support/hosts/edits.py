@@ -33,7 +33,7 @@ OTHER_VALUES: dict[str, Any] = {
     "collector_acme_directory": "https://acme.invalid/directory",
     "collector_acme_email": "ops@example.com",
     "collector_certificate": "own",
-    "collector_connections": 18_000,
+    "collector_connections": 3000,
     "collector_names": ["votes.test"],
     "collector_origins": ["https://show.example.com"],
     "collector_spool_path": "/var/spool/primetime-2",
