@@ -117,6 +117,12 @@ class WorkTree:
         since = origin.since if has_commit else self._last_commit_until(origin.since_s)
         return self.history_of(revision or self.head, since)
 
+    def _applied_trail(self, name: str, origin: Origin) -> list[str]:
+        """An origin's trail, for comparison. If this clone is older than its beginning, the clone's value led to it."""
+        trail = self.trail_of(name, origin)
+        first = self._history_beside(origin).first_values.get(name, "")
+        return ["", first, *trail] if first and trail[1:2] != [first] else trail
+
     def has_old_submodule(self, name: str, origin: Origin) -> bool:
         """Whether a submodule's folder lacks an applied commit, as after a plain `git pull`."""
         path = name.removeprefix(FILE)
@@ -159,7 +165,7 @@ class WorkTree:
         if (is_in_commit or (may_discard and self.is_shallow)) and self.contains(origin.commit):
             return True
         own = self._history_beside(origin).trail(name, value)
-        trail = self.trail_of(name, origin)
+        trail = self._applied_trail(name, origin)
         if _follows(own, trail) or Fate.MERGED in self._trace(name, origin) or self._has_squashed(name, origin):
             return True
         # Its own change was edited again, amended or thrown away, unless another branch or the stash has it.
@@ -187,7 +193,7 @@ class WorkTree:
         history = self._history_beside(origin)
         own = history.trail(name, value)
         is_unchanged = len(own) <= 2 and value == history.first_values.get(name, "")
-        return not is_unchanged and own.count(value) > self.trail_of(name, origin).count(value)
+        return not is_unchanged and own.count(value) > self._applied_trail(name, origin).count(value)
 
     def lacks_value_before(self, name: str, edit: Origin) -> bool:
         """Whether the checkout has never had the committed value that an uncommitted edit has replaced."""
@@ -250,7 +256,7 @@ class WorkTree:
         if not (name.startswith(FILE) and origin.trail and origin.value):
             return
         own = self._history_beside(origin).trail(name, self.values.get(name, ""))
-        common = origin.trail
+        common = self._applied_trail(name, origin)
         while not _follows(own, common):
             common = common[:-1]
         base = common[-1]

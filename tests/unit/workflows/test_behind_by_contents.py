@@ -25,9 +25,13 @@ def own(tmp_path, monkeypatch, capsys, no_local_hosts):
 
 
 def commit_site(clone, text, message="Change"):
-    (clone.folder / "site.conf").write_text(text)
+    """An empty text deletes the file."""
+    (file := clone.folder / "site.conf").write_text(text)
+    if not text:
+        file.unlink()
     git(clone.folder, "add", "--all")
-    git(clone.folder, "commit", "-m", message)
+    later = f"{int(git(clone.folder, 'log', '-1', '--format=%ct')) + 1} +0000"
+    git(clone.folder, "commit", "-m", message, GIT_COMMITTER_DATE=later)
 
 
 @pytest.mark.parametrize("knows_commit", [False, True])
@@ -140,6 +144,21 @@ def test_an_old_project_knows_a_value_that_has_returned_from_its_earlier_time(ol
     git(colleague.folder, "pull")
     add_commits(colleague, [40])
     assert colleague.apply() == ""
+
+
+@pytest.mark.parametrize("commits_since", [0, 10])
+@pytest.mark.parametrize("last", ["", "a {\n  one\n}\n"])
+def test_a_clone_from_before_the_recent_history_brings_back_no_file_and_no_line(old, last, commits_since):
+    commit_site(old, SITE)
+    old.apply()
+    colleague = old.clone()
+    commit_site(old, SITE.replace("four", "FOUR"))
+    add_commits(old, [20, 40] * 5)
+    commit_site(old, last)
+    add_commits(old, [20, 40] * commits_since)
+    old.apply()
+    with pytest.raises(CheckoutBehind, match=r"would change site\.conf"):
+        colleague.apply()
 
 
 @pytest.mark.parametrize("sizes", [[50], range(50, 60)])
