@@ -10,12 +10,12 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import textwrap
 import tomllib
 from pathlib import Path
 
 REPO = Path(__file__).resolve().parent
 DOCS = REPO / "docs"
+WEBSITE = REPO / "website"
 # Pages outside docs/, with their names in the site.
 OUTSIDE = {
     "../README.md": "start.md",
@@ -25,15 +25,13 @@ OUTSIDE = {
 }
 LINK = re.compile(r"\[([^\]]*)\]\((?!https?:)([^)#\s]+)(#[^)\s]*)?\)")
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
-# Output has a label, and a bar instead of a box. The copy button leaves out a console's prompts and output.
-STYLE = """\
-.md-typeset .output pre > code { background: none; border-left: 3px solid var(--md-default-fg-color--lighter); }
-.md-typeset .output pre > code::before { content: "output"; display: block; font-style: italic; opacity: 0.7; }
-.language-console [data-md-copying] :is(.gp, .go) { display: none; }
-.md-typeset p > img { border: 1px solid var(--md-default-fg-color--lightest); }
-.md-code__nav .md-code__button { color: var(--md-default-fg-color--light); }
-.md-grid { max-width: 72rem; }
-"""
+# The search's libraries, with their names in the site.
+LIBRARIES = {
+    "minisearch/dist/es/index.js": "minisearch.js",
+    "minisearch/LICENSE.txt": "minisearch-license.txt",
+    "stemmer/index.js": "stemmer.js",
+    "stemmer/license": "stemmer-license.txt",
+}
 
 
 def build(site: Path) -> None:
@@ -45,7 +43,8 @@ def build(site: Path) -> None:
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
         shutil.copytree(DOCS, folder / "docs", ignore=shutil.ignore_patterns("__pycache__"))
-        for name, text in (pages | {"site.css": STYLE}).items():
+        _add_search(folder)
+        for name, text in pages.items():
             (folder / "docs" / name).write_text(text, encoding="utf-8")
         settings = tomllib.loads((REPO / "zensical.toml").read_text())["project"]
         (folder / "site.yml").write_text(json.dumps(settings | {"nav": navigation}))
@@ -53,6 +52,16 @@ def build(site: Path) -> None:
         if done.returncode or unlisted:
             sys.exit(1)
         shutil.copytree(folder / "site", site, dirs_exist_ok=True)
+
+
+def _add_search(folder: Path) -> None:
+    """Copy the theme's additions and the search page to the folder, and fetch the libraries with npm."""
+    shutil.copytree(WEBSITE, folder, dirs_exist_ok=True)
+    subprocess.run(
+        ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"], cwd=folder, check=True
+    )
+    for source, name in LIBRARIES.items():
+        shutil.copy(folder / "node_modules" / source, folder / "docs" / "assets" / name)
 
 
 def _pages() -> dict[str, str]:
@@ -84,11 +93,13 @@ def _adapted(source: Path, name: str) -> str:
 
 
 def _block(block: str) -> str:
-    """Python-Markdown knows neither indented blocks nor a second word after the language (`sh example`)."""
-    block = textwrap.dedent(block).replace("```text output", "``` {.text .output .no-copy}", 1)
-    if "\n$ " not in block:  # without a prompt, a console's lines would be highlighted as output
+    """Give output its own look."""
+    block = block.replace("```text output", "``` {.text .output .no-copy}", 1)
+    if not re.search(
+        r"^ *\$ ", block, re.MULTILINE
+    ):  # without a prompt, a console's lines would be highlighted as output
         block = block.replace("```console", "```sh", 1)
-    return re.sub(r"\A(```\w+) .*", r"\1", block)
+    return block
 
 
 def _nav_entry(target: str) -> str | dict[str, list[str]]:

@@ -59,6 +59,7 @@ TEST = {
     "pg_createcluster": "postgresql",  # PostgreSQL's server programs are not in PATH
     "promtool": "prometheus",
     "node": "nodejs",
+    "npm": "npm",  # Debian's nodejs does not include it
     "ffmpeg": "ffmpeg",
     "isql": "unixodbc",
     "strace": "strace",
@@ -93,7 +94,6 @@ TEST_RELEASE = {
     "rsync": "rsync",
     "ansible": "ansible-core",
     "clang-22": "clang-22",
-    "npm": "npm",  # Debian's nodejs does not include it
     "tsc": "node-typescript",
     "tsung": "tsung",
     "gunicorn": "gunicorn",

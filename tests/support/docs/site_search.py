@@ -1,4 +1,4 @@
-"""Asks the search of the built site, by running the theme's own worker in Node."""
+"""Asks the search of the built site, by running its script in Node."""
 
 import json
 import subprocess
@@ -40,14 +40,36 @@ QUESTIONS = {
     "data retention days": "data/delete.md",
     "GitHub Actions deploy": "test/pipeline.md",
 }
+# Whole questions, of which not every word is on the page. A model wrote them, and chose their pages.
+PLAIN_QUESTIONS = {
+    "how do I delete one viewer's data": "data/delete.md",
+    "redis is down": "repair/troubleshooting.md",
+    "how do I open a poll": "run/polls.md",
+    "what does a show cost on AWS": "run/first-show.md",
+    "can I run the demo on my Mac": "start/demo.md",
+    "how can I get the votes into a spreadsheet": "data/export.md",
+    "how do I restore a backup": "data/backup.md",
+    "my certificate has expired": "runbooks/CertificateExpired.md",
+    "how do I write my own role": "develop/add-a-role.md",
+    "a colleague has left the company": "run/security.md",
+    "why is the result not final": "run/poll-rules.md",
+    "how do I upgrade to a new version": "upgrade.md",
+    "how can a web page send a vote": "develop/clients.md",
+    "where do I find the logs of a host": "run/monitoring.md",
+    "how do I get alerts in Slack": "run/monitoring.md",
+    "can I use my own servers instead of EC2": "hosts/servers.md",
+    "how do I deploy a Django app": "develop/apps.md",
+    "how can the producer close the voting": "run/desk.md",
+    "how do I run a load test": "test/load.md",
+    "we have lost the whole cluster": "repair/total-loss.md",
+}
 
 
 def search(site: Path, queries: list[str]) -> dict[str, list[str]]:
     """Return the pages that each query finds, in the order in which the site shows them."""
-    [worker] = site.glob("assets/javascripts/workers/search.*.min.js")
-    command = ["node", Path(__file__).with_suffix(".cjs"), worker, site / "search.json", *queries]
+    command = ["node", Path(__file__).with_suffix(".mjs"), site, *queries]
     found = json.loads(subprocess.check_output(command, text=True))
-    return {query: list(dict.fromkeys(map(_page, locations))) for query, locations in found.items()}
+    return {query: list(map(_page, locations)) for query, locations in found.items()}
 
 
 def _page(location: str) -> str:

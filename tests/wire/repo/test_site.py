@@ -9,9 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from build_site import DOCS, OUTSIDE
 from primetime.core.paths import REPO
+from tests.support.docs import page_structure
 from tests.support.docs.documented import OUTSIDE_DOCS
-from tests.support.docs.site_search import QUESTIONS, search
+from tests.support.docs.site_search import PLAIN_QUESTIONS, QUESTIONS, search
+from tests.support.servers.static_files import served
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.needs("node", "npm")
 
 
 def build(repository: Path, site: Path) -> subprocess.CompletedProcess[str]:
@@ -32,6 +38,7 @@ def small_repository(tmp_path: Path) -> Path:
     """The site's configuration, with a few empty pages."""
     for name in ("zensical.toml", "build_site.py"):
         shutil.copy(REPO / name, tmp_path / name)
+    shutil.copytree(REPO / "website", tmp_path / "website")
     for name in (*OUTSIDE_DOCS, "docs/guide.md", "docs/formats/README.md", "docs/runbooks/Alert.md"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text("# Page\n")
@@ -79,11 +86,35 @@ def test_nothing_loads_from_another_site(site: Path) -> None:
     assert {found for file in files for found in loaded.findall(file.read_text())} == set()
 
 
-@pytest.mark.needs("node")
 def test_a_reader_s_question_finds_its_page_among_the_first_three_results(site: Path) -> None:
     results = search(site, list(QUESTIONS))
     missed = {words: pages[:3] for words, pages in results.items() if QUESTIONS[words] not in pages[:3]}
     assert missed == {}
+
+
+def test_17_of_20_plain_questions_find_their_page_among_the_first_four_results(site: Path) -> None:
+    results = search(site, list(PLAIN_QUESTIONS))
+    missed = {words: pages[:4] for words, pages in results.items() if PLAIN_QUESTIONS[words] not in pages[:4]}
+    assert len(results) == 20 and len(missed) <= 3, missed
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("engine", ["chromium"], indirect=True)
+def test_a_question_in_the_header_leads_to_its_page(site: Path, browser) -> None:
+    with served(site) as url:
+        browser.get(f"{url}/run/polls.html")
+        browser.find_element("css selector", ".site-search input").send_keys("how do I restore a backup\n")
+        links = wait_for(lambda: browser.find_elements("css selector", "#results a"), "the results")
+        assert f"{url}/data/backup.html" in [link.get_attribute("href").partition("#")[0] for link in links[:4]]
+
+
+def test_each_page_has_the_structure_that_github_shows(site: Path) -> None:
+    """If a list differs, indent the blocks and paragraphs of its items by four spaces."""
+    sources = {str(page.relative_to(DOCS)): page for page in DOCS.rglob("*.md")}
+    sources |= {name: DOCS / path for path, name in OUTSIDE.items()}
+    for name, source in sources.items():
+        html = (site / name.replace("README.md", "index.md")).with_suffix(".html").read_text()
+        assert page_structure.on_site(html) == page_structure.on_github(source.read_text()), name
 
 
 def test_the_site_has_the_readme_the_runbooks_and_the_clients(site: Path) -> None:
