@@ -92,6 +92,16 @@ def tips_after(folder: Path, commit: str) -> list[str]:
     return (listed or "").split()
 
 
+def describe(folder: Path) -> str:
+    """TAG-DISTANCE-gCOMMIT for the nearest tag with a digit; empty if there is none."""
+    return _output(folder, "describe", "--tags", "--long", "--abbrev=9", "--match=*[0-9]*") or ""
+
+
+def is_submodule(path: Path) -> bool:
+    """Whether the repository around a folder has a submodule at its path."""
+    return (_output(path.parent, "ls-files", "--stage", "--", f":(literal){path.name}") or "").startswith("160000 ")
+
+
 def is_shallow(folder: Path) -> bool:
     return _output(folder, "rev-parse", "--is-shallow-repository") == "true"
 

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import shutil
+import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from primetime.artifacts.release import ignored
-from primetime.core import notices
+from primetime.core import git_checkout, notices
 from primetime.core.errors import Problem, UsageError
 
 _APP_HOME = "/var/lib/app"
 _MAX_MB = 2048
+_LFS_POINTER = re.compile(rb"version https://git-lfs\.github\.com/spec/v1\r?\n(.*\n)*oid sha256:")
+_MAX_POINTER_BYTES = 1024
 _OWN_DATABASES = ("db.sqlite3", "development.sqlite3", "dev.db")  # as Django, Rails and Prisma name them
 
 
@@ -24,12 +28,15 @@ def check(folder: Path) -> None:
 
 
 def files(folder: Path, prebuilt: Sequence[str] = ()) -> dict[str, Path]:
-    """Return {name: file} of the application, with a notice of what is left out. UsageError for a link out of it.
+    """Return {name: file} of the application, with a notice of what is left out.
 
     `prebuilt` are patterns of files that stay in, although git ignores them.
+    UsageError for a link out of the folder, and for a submodule or a file of Git LFS that was not fetched.
     """
     rules = ignored.Rules(folder, prebuilt)
     by_name = dict(_walk(folder, "", rules.is_left_out))
+    for path in by_name.values():
+        _refuse_unfetched(path, rules.is_in_repository)
     if rules.is_in_repository:  # another checkout would not have the empty folders
         by_name = {name: path for name, path in by_name.items() if not _is_folder(path)}
     for path in filter(Path.is_symlink, by_name.values()):
@@ -71,6 +78,16 @@ def _walk(folder: Path, prefix: str, is_left_out: Callable[[str, bool], bool]) -
             yield from _walk(Path(entry.path), f"{name}/", is_left_out)
         elif entry.is_symlink() or entry.is_file():
             yield name, Path(entry.path)
+
+
+def _refuse_unfetched(path: Path, is_in_repository: bool) -> None:
+    """git leaves an empty folder in the place of a submodule, and a short text in that of a large file."""
+    about = path.lstat()
+    if stat.S_ISDIR(about.st_mode) and is_in_repository and git_checkout.is_submodule(path):
+        raise UsageError(f"the submodule {path} is not checked out", hint="run git submodule update --init --recursive")
+    if stat.S_ISREG(about.st_mode) and about.st_size < _MAX_POINTER_BYTES and _LFS_POINTER.match(path.read_bytes()):
+        hint = "install git-lfs, and run git lfs install && git lfs pull"
+        raise UsageError(f"{path} is only a pointer to a file of Git LFS", hint=hint)
 
 
 def _refuse_outward_link(link: Path, top: Path) -> None:

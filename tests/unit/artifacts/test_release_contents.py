@@ -175,6 +175,51 @@ def test_a_repository_that_lists_what_it_keeps_and_its_submodule_have_their_rule
     assert list(source.files(folder)) == ["Procfile", "theme/.gitignore"]
 
 
+def commit(folder: Path) -> None:
+    git(folder, "add", ".")
+    git(folder, "commit", "-m", "files")
+
+
+def test_a_clone_without_its_submodules_is_refused_with_the_command_that_fetches_them(folder, monkeypatch):
+    monkeypatch.setenv("GIT_ALLOW_PROTOCOL", "file")
+    fonts, theme, clone = (folder.with_name(name) for name in ("fonts", "theme", "clone"))
+    write(fonts, {"serif.ttf": ""})
+    write(theme, {"site.css": ""})
+    for outer, inner in ((fonts, None), (theme, fonts), (folder, theme)):
+        git(outer, "init")
+        if inner:
+            git(outer, "submodule", "add", str(inner))
+        commit(outer)
+    git(folder, "clone", ".", str(clone))
+    with pytest.raises(UsageError, match="clone/theme is not checked out"):
+        source.files(clone)
+    git(clone, "submodule", "update", "--init")
+    with pytest.raises(UsageError, match="theme/fonts is not checked out") as refusal:
+        source.files(clone)
+
+    write(clone, {".primetimeignore": "fonts\n"})
+    assert "theme/site.css" in source.files(clone)
+    (clone / ".primetimeignore").unlink()
+    git(clone, *refusal.value.hint.split()[2:])
+    assert "theme/fonts/serif.ttf" in source.files(clone)
+
+
+# What git-lfs 3.3 checks out without the file.
+POINTER = """\
+version https://git-lfs.github.com/spec/v1
+oid sha256:84e68693496e281178406d280fe930ba381918a2d8267fa3e43c894c40be93e2
+size 5
+"""
+
+
+def test_a_pointer_of_git_lfs_is_refused_but_a_text_about_one_is_not(folder):
+    write(folder, {"README": f"A pointer looks like this:\n{POINTER}"})
+    assert "README" in source.files(folder)
+    write(folder, {"static/logo.png": POINTER})
+    with pytest.raises(UsageError, match=r"logo\.png is only a pointer.*git lfs pull"):
+        source.files(folder)
+
+
 def test_a_folder_that_the_repository_around_it_ignores_is_whole(folder):
     write(folder.parent, {".gitignore": "vote/\n"})
     git(folder.parent, "init")
