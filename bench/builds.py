@@ -62,8 +62,9 @@ def write_app(folder: Path, wanted: tuple[str, ...]) -> int:
     (folder / "wanted.in").write_text("\n".join(wanted))
     options = ["--python-version=3.11.2", "--python-platform=x86_64-manylinux_2_28", "--only-binary=:all:"]
     options += ["--no-annotate", "--no-header", "--python", sys.executable, "--output-file=page/requirements.txt"]
-    options += uv.as_options(uv.read_pip_settings(), has_own_index=False)
-    uv.run(["pip", "compile", "wanted.in", *options], folder, folder, "the packages cannot be pinned")
+    settings = uv.read_pip_settings()
+    words = ["pip", "compile", "wanted.in", *options, *uv.as_options(settings)]
+    uv.run(words, folder, folder, "the packages cannot be pinned", uv.as_variables(settings, uv.Indexes()))
     return len((app / "requirements.txt").read_text().splitlines())
 
 

@@ -1,4 +1,7 @@
-"""Runs uv, in its locked version. Of this machine's settings, it gets only those that say how to reach an index."""
+"""Runs uv, in its locked version.
+
+It reads its own configuration files. Of this machine's variables, it gets only those that say how to reach an index.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,7 @@ import subprocess
 import sys
 import sysconfig
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from zipfile import ZipFile
 
@@ -22,6 +26,7 @@ from primetime.core.pip import run_pip
 from primetime.core.subprocesses import dies_with_parent
 
 LOCK = REPO / "requirements" / "installer.lock"
+PYPI = "https://pypi.org/simple"
 _PASSED_ON = re.compile(
     r"PATH|HOME|NETRC|SSH_AUTH_SOCK|GIT_(SSH\w*|ASKPASS)|XDG_\w+|SSL_\w+|(?i:(https?|all|no)_proxy)"
     r"|UV_((DEFAULT_|EXTRA_)?INDEX\w*|FIND_LINKS|HTTP_\w+|INSECURE_HOST|KEYRING_PROVIDER|OFFLINE)"
@@ -33,6 +38,24 @@ _SHOWN_LINES = 20
 
 class Failed(PrimetimeError):
     """uv has refused its input."""
+
+
+@dataclass(frozen=True)
+class Indexes:
+    """The indexes of an app. As in pip, a `main` one that uv finds in its input replaces that of the machine.
+
+    uv takes a package from the first index that has its name. It asks `first`, the extra ones, and then the main one.
+    `links` are folders of wheels. With `takes_extra` false, pip's extra indexes are not asked.
+    """
+
+    main: str = ""
+    first: Sequence[str] = ()
+    links: Sequence[str] = ()
+    takes_extra: bool = True
+
+
+def is_pypi(address: str) -> bool:
+    return bool(re.fullmatch(r"https://pypi\.(python\.)?org/simple/?", address))
 
 
 def path() -> Path:
@@ -98,21 +121,32 @@ def _list_pip_settings(environment: frozenset[tuple[str, str]]) -> str:
     return subprocess.run(command, env=dict(environment), capture_output=True, text=True).stdout
 
 
-def as_variables(pip_settings: Mapping[str, str]) -> dict[str, str]:
-    """uv's variables for pip's proxy and certificates."""
-    return {variable: pip_settings[name] for name, variable in _OF_PIP.items() if name in pip_settings}
+def as_variables(pip_settings: Mapping[str, str], own: Indexes) -> dict[str, str]:
+    """uv's variables for pip's proxy, certificates and indexes. An address may have a password, so it is no option."""
+    main = own.main or pip_settings.get("index-url", "")
+    extra = pip_settings.get("extra-index-url", "").split() if own.takes_extra else []
+    first = [*own.first, *os.environ.get("UV_INDEX", "").split()]
+    if any(map(is_pypi, extra)):  # anybody can publish there, so it comes last
+        first += [address for address in (*extra, main) if address and not is_pypi(address)]
+    links = [*own.links, *_list_links(pip_settings), os.environ.get("UV_FIND_LINKS", "")]
+    variables = {variable: pip_settings.get(name, "") for name, variable in _OF_PIP.items()}
+    variables["UV_INDEX"] = " ".join(first)
+    variables["UV_EXTRA_INDEX_URL"] = " ".join(extra)
+    variables["UV_INDEX_URL"] = "" if own.main else main
+    variables["UV_FIND_LINKS"] = ",".join(filter(None, links))
+    return {name: value for name, value in variables.items() if value}
 
 
-def as_options(pip_settings: Mapping[str, str], has_own_index: bool) -> Iterator[str]:
-    """uv's options for pip's indexes. As in pip, the index of a list of requirements replaces that of the machine."""
-    if pip_settings.get("no-index", "").lower() in ("1", "true", "yes", "on"):
-        yield "--no-index"
-    if "index-url" in pip_settings and not has_own_index:
-        yield f"--index-url={pip_settings['index-url']}"
-    for name in ("extra-index-url", "trusted-host"):
-        yield from (f"--{name}={value}" for value in pip_settings.get(name, "").split())
+def _list_links(pip_settings: Mapping[str, str]) -> Iterator[str]:
     for place in pip_settings.get("find-links", "").split():
         if "://" in place:
-            yield f"--find-links={place}"
+            yield place
         elif Path(place).exists():  # pip only warns of a missing one
-            yield f"--find-links={Path(place).absolute()}"
+            yield Path(place).absolute().as_uri()
+
+
+def as_options(pip_settings: Mapping[str, str]) -> Iterator[str]:
+    """uv's options for those of pip's settings that name no index."""
+    if pip_settings.get("no-index", "").lower() in ("1", "true", "yes", "on"):
+        yield "--no-index"
+    yield from (f"--trusted-host={host}" for host in pip_settings.get("trusted-host", "").split())

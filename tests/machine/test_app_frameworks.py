@@ -87,7 +87,11 @@ def fastapi(page: Path) -> Starter:
     tool = install_tool(page.parent, "fastapi-new==0.0.7", "uv==0.14.0")
     variables = {"PYTHONPATH": str(tool), "PATH": f"{tool}/bin:{os.environ['PATH']}", "UV_PYTHON_DOWNLOADS": "never"}
     call(page.parent, "fastapi-new", "page", **variables)
-    newer_python = ("asks for Python >=", "allow 3.13 in requires-python")  # uv writes this machine's version
+    # uv writes this machine's version, so the lock lacks the hosts' wheels. This is the build's advice.
+    project = page / "pyproject.toml"
+    project.write_text(re.sub(r"requires-python = .*", 'requires-python = ">=3.13"', project.read_text()))
+    call(page, "uv", "lock", **variables)
+    newer_python = (".python-version asks for Python",)
     return Starter("web: fastapi run --port $PORT", "Hello World", is_api=True, warns_of=newer_python)
 
 

@@ -17,43 +17,60 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from primetime.artifacts import uv
-from primetime.artifacts.release import command, packing, python_packages, source, versions, virtual_environment
-from primetime.artifacts.release.python_packages import LISTS, POETRY_LOCK, PROJECT, UV_LOCK, Packages
+from primetime.artifacts.release import (
+    command,
+    packing,
+    python_locks,
+    python_packages,
+    source,
+    versions,
+    virtual_environment,
+)
+from primetime.artifacts.release.python_locks import POETRY_LOCK, PROJECT, UV_LOCK, read_toml
+from primetime.artifacts.release.python_packages import LISTS, Packages
 from primetime.artifacts.release.runtime import Building, Plan, Runtime
 from primetime.artifacts.release.virtual_environment import Installer, Target
-from primetime.core import architectures, distributions, notices
+from primetime.core import architectures, git_checkout, notices
 from primetime.core.build_once import build_once
-from primetime.core.errors import PrimetimeError, Problem, prefixed
+from primetime.core.errors import PrimetimeError, Problem, UsageError, prefixed
 from primetime.core.paths import cache
 
-_VERSION = 3
+_VERSION = 4
+_ASKS_GIT = re.compile(r"hatch[-_]vcs|setuptools[-_]scm")
+_DESCRIBED = re.compile(r"((?:\d+\.)*)(\d+)((?:a|b|rc)\d+|)-(\d+)-(g\w+)$")
 _COLLECTED = re.compile(r"[^/]+/(admin/css/|staticfiles\.json$)")
 
 
 def _other_inputs(folder: Path) -> bytes:
     packages = python_packages.find(folder)
-    return uv.LOCK.read_bytes() + (packages.digest() if packages else b"")
+    return uv.LOCK.read_bytes() + (packages.digest() if packages else b"") + _version_from_git(folder).encode()
+
+
+def _version_from_git(folder: Path) -> str:
+    """The version of a package that takes it from git's tags, as setuptools-scm names it. A build has no `.git`."""
+    tools = read_toml(folder / PROJECT).get("build-system", {}).get("requires", ())
+    if not any(map(_ASKS_GIT.match, tools)):
+        return ""
+    described = _DESCRIBED.search(git_checkout.describe(folder))
+    if not described:
+        return "0.1.dev0"
+    start, last, suffix, distance, commit = described.groups()
+    if distance == "0":
+        return f"{start}{last}{suffix}"
+    return f"{start}{int(last) + (not suffix)}.dev{distance}+{commit}"
 
 
 def _find_unmet(plan: Plan) -> Iterator[Problem]:
     folder = plan.source
     for name in (".python-version", "runtime.txt"):
         yield from versions.check_pin(folder / name, "Python", plan.debian, digits=2)
-    wanted = python_packages.read_toml(folder / PROJECT).get("project", {}).get("requires-python", "")
+    wanted = read_toml(folder / PROJECT).get("project", {}).get("requires-python", "")
     yield from versions.check_requires_python(f"requires-python of {PROJECT}", str(wanted), plan.debian)
     packages = python_packages.find(folder)
     if packages and packages.name == PROJECT:
         yield Problem(f"the dependencies of {PROJECT} are not locked, so builds can differ", "run uv lock")
-    if packages and packages.name == UV_LOCK:
-        yield from _find_unhashed(folder / UV_LOCK, distributions.python(plan.debian))
     if not packages and (folder / "Pipfile").is_file():
         yield Problem("the packages of Pipfile are not installed", "run pipenv requirements >requirements.txt")
-
-
-def _find_unhashed(lock: Path, python: str) -> Iterator[Problem]:
-    if names := python_packages.list_unhashed(python_packages.read_toml(lock), python):
-        lacking = f"{UV_LOCK} has no hashes for Python {python}'s wheels of {', '.join(names)}"
-        yield Problem(f"{lacking}, so only their versions are locked", f"allow {python} in requires-python")
 
 
 def _usual_build(folder: Path) -> str:
@@ -127,8 +144,10 @@ def _install_own_package(building: Building, target: Target) -> list[Path]:
     """Install it as editable, like `uv sync` and `poetry install`. Returns the folders with its modules."""
     building.progress("installing the app's own package")
     problem = f"the package in {building.source} cannot be installed"
+    version = _version_from_git(building.source)
+    variables = {"SETUPTOOLS_SCM_PRETEND_VERSION": version} if version else {}
     with tempfile.TemporaryDirectory(dir=building.root) as scratch:
-        installer = Installer(target, building.tree, Path(scratch), problem, has_own_index=False, variables={})
+        installer = Installer(target, building.tree, Path(scratch), problem, uv.Indexes(), variables)
         try:
             made = installer.install(["--no-deps", "--no-sources", "--editable=."], prefers_wheels=False)
         except uv.Failed as error:
@@ -148,15 +167,28 @@ def _ensure_part(building: Building, packages: Packages, target: Target) -> Path
         building.progress(f"installing the packages of {packages.name} for Python {target.version}")
         copy = packages.copy_to(scratch / "input")
         problem = f"the packages of {packages.folder / packages.name} cannot be installed for Python {target.version}"
-        installer = Installer(target, copy, scratch, problem, packages.has_own_index, packages.logins)
+        installer = Installer(target, copy, scratch, problem, packages.indexes, packages.logins)
         arguments = packages.arguments(copy, scratch, target.version)
-        made = installer.install(["--no-editable", *arguments], prefers_wheels=True)
+        with _explaining_other_python(packages, target.version):
+            made = installer.install(["--no-editable", *arguments], prefers_wheels=True)
         with (scratch / "part").open("wb") as file:
             packing.Tar(file).add("vendor", source.everything(made))
         return scratch / "part"
 
     digest = hashlib.sha256(f"{_VERSION} {target}".encode() + uv.LOCK.read_bytes() + packages.digest())
     return build_once(cache() / "app-packages" / digest.hexdigest()[:12], build)
+
+
+@contextmanager
+def _explaining_other_python(packages: Packages, python: str) -> Iterator[None]:
+    """A lock of uv has hashes only for the Pythons of `requires-python`."""
+    try:
+        yield
+    except (uv.Failed, UsageError) as error:
+        if packages.name != UV_LOCK or python_locks.covers(read_toml(packages.folder / UV_LOCK), python):
+            raise
+        hint = f'write requires-python = ">={python}" in {PROJECT}, and run uv lock'
+        raise UsageError(f"{error}\n{UV_LOCK} was not made for Python {python}", hint=hint) from None
 
 
 def _unpack(parts: list[Path], root: Path) -> None:

@@ -2,29 +2,25 @@
 
 from __future__ import annotations
 
+import glob
 import hashlib
 import os
 import re
-import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from primetime.artifacts import uv
-from primetime.artifacts.release import source
+from primetime.artifacts.release import python_locks, source
+from primetime.artifacts.release.python_locks import POETRY_LOCK, PROJECT, UV_LOCK, Table, read_toml, tool
 from primetime.core import inputs
-from primetime.core.distributions import FULL_PYTHON
 from primetime.core.errors import UsageError
 from primetime.core.requirement_lists import RequirementList, files_of, is_project, read_lines
-from primetime.core.text_files import read_text
 
 LISTS = ("requirements.lock", "requirements.txt")
-PROJECT, UV_LOCK, POETRY_LOCK = "pyproject.toml", "uv.lock", "poetry.lock"
-_PYPI = "https://pypi.org/simple"
 _VARIABLE = re.compile(r"\$\{(\w+)\}")
-_NAME = re.compile(r"[\w.-]+")
-Table = dict[str, Any]
+_INDEX = re.compile(r"(-i|--index-url|--extra-index-url)[\s=]*(\S+)")
+_SETTINGS = (PROJECT, "uv.toml")
 
 
 @dataclass(frozen=True)
@@ -32,19 +28,21 @@ class Packages:
     """What to install for the app in `folder`, according to its file `name`.
 
     `lists` are the files that uv reads for it, and `local` the wheels and folders that these name by a path.
-    `logins` are the variables of the shell that its addresses contain.
+    `logins` are the variables of the shell that its addresses contain. For a `member` of a workspace with a lock,
+    `folder` is that of the workspace.
     """
 
     folder: Path
     name: str
     lists: Sequence[Path]
     local: Sequence[Path]
-    has_own_index: bool = False
+    indexes: uv.Indexes = field(default_factory=uv.Indexes)
     logins: Mapping[str, str] = field(default_factory=dict)
+    member: str = ""
 
     def digest(self) -> bytes:
         """A hash of all input, which is the same wherever the folder is."""
-        digest = hashlib.sha256(self.name.encode())
+        digest = hashlib.sha256(f"{self.name} {self.member}".encode())
         for label, path in self._inputs():
             digest.update(f"\0{label}\0".encode() + source.digest(_followed(path)))
         return digest.digest()
@@ -58,11 +56,15 @@ class Packages:
         return _below(scratch, self.folder)
 
     def arguments(self, copy: Path, scratch: Path, python: str) -> list[str]:
-        """The arguments of `uv pip install` in the copy of the folder, for a Python such as `3.11`."""
+        """The arguments of `uv pip install` in the copy of the folder, for a Python such as `3.11`.
+
+        UsageError if uv's lock is out of date.
+        """
         if self.name == UV_LOCK:
-            return _export_uv_lock(copy, scratch, python)
+            python_locks.check_uv_lock(self.folder, scratch)
+            return python_locks.export_uv_lock(copy, scratch, python, self.member)
         if self.name == POETRY_LOCK:
-            return _export_poetry_lock(copy, scratch)
+            return python_locks.export_poetry_lock(copy, scratch)
         return ["-r", os.path.relpath(self.lists[0], self.folder)]
 
     def _inputs(self) -> Iterator[tuple[str, Path]]:
@@ -77,62 +79,80 @@ class Packages:
 def find(folder: Path) -> Packages | None:
     """The packages of an app's folder, if it asks for any. UsageError if its files are wrong."""
     folder = folder.resolve()
-    settings = _existing(folder, PROJECT, "uv.toml")
+    settings = _existing(folder, *_SETTINGS)
     for file in _existing(folder, *LISTS):
         return _of_list(file, settings)
     project = read_toml(folder / PROJECT)
-    for file in _existing(folder, UV_LOCK, POETRY_LOCK) if project else ():
-        locked = read_toml(file).get("package", [])
-        _refuse_outdated(file, project, locked)
-        origins = [_origin(package) for package in locked]
-        local = [origin for origin in origins if "://" not in origin and origin != "."]
-        has_own_index = _PYPI not in origins
-        return Packages(folder, file.name, [*settings, file], _existing(folder, *local), has_own_index)
+    if not project:
+        return None
+    workspace, *members = _find_workspace(folder)
+    if members:
+        settings += _existing(workspace, *_SETTINGS) + [member / PROJECT for member in members]
+    if (workspace / UV_LOCK).exists():
+        member = python_locks.normal_name(project.get("project", {}).get("name", "")) if workspace != folder else ""
+        return _of_lock(workspace / UV_LOCK, settings, member)
+    if (folder / POETRY_LOCK).exists():
+        python_locks.refuse_unmet(folder / POETRY_LOCK, project)
+        return _of_lock(folder / POETRY_LOCK, settings, "")
     is_dynamic = "dependencies" in project.get("project", {}).get("dynamic", ())
-    if not _dependencies(project) and not is_dynamic:
+    if not python_locks.list_dependencies(project) and not is_dynamic:
         return None
     if "project" not in project:
         raise UsageError(f"{folder} has no {POETRY_LOCK}", hint="run poetry lock")
-    sources = _tool(project, "uv").get("sources", {}).values()
-    local = [each["path"] for each in sources if "path" in each]
-    return Packages(folder, PROJECT, settings, [folder] * is_dynamic + _existing(folder, *local))
+    sources = tool(project, "uv").get("sources", {}).values()
+    local = [folder] * is_dynamic + _existing(folder, *(each["path"] for each in sources if "path" in each))
+    local += [member for member in members if member != folder]
+    return Packages(folder, PROJECT, settings, local, _list_own_indexes(settings))
+
+
+def _find_workspace(folder: Path) -> list[Path]:
+    """The top folder of uv's workspace around a project, and its other members. Without one, only the project's."""
+    for top in (folder, *folder.parents):
+        declared = tool(read_toml(top / PROJECT), "uv").get("workspace", {})
+        matching = _glob(top, declared.get("members", ())) - _glob(top, declared.get("exclude", ()))
+        members = sorted(member for member in matching if (member / PROJECT).is_file() and member != top)
+        if members and folder in (top, *members):
+            return [top, *members]
+    return [folder]
+
+
+def _glob(top: Path, patterns: Sequence[str]) -> set[Path]:
+    return {(top / name).resolve() for pattern in patterns for name in glob.glob(pattern, root_dir=top, recursive=True)}  # noqa: PTH207  (`.` and `..`)
+
+
+def _of_lock(file: Path, settings: Sequence[Path], member: str) -> Packages:
+    locked: list[Table] = read_toml(file).get("package", [])
+    needed = python_locks.list_needed(locked, member) if member else locked
+    paths = [origin for origin in map(python_locks.origin, needed) if "://" not in origin]
+    local = _existing(file.parent, *(path for path in paths if member or path != "."))
+    indexes = python_locks.list_indexes(needed)
+    return Packages(file.parent, file.name, [*settings, file], local, indexes, member=member)
+
+
+def _list_own_indexes(files: Sequence[Path]) -> uv.Indexes:
+    """If uv's settings name indexes, those of pip must not come before them."""
+    own = uv.Indexes()
+    for file in files:
+        settings = tool(read_toml(file), "uv") if file.name == PROJECT else read_toml(file)
+        declared = settings.get("index", ())
+        defaults = [own.main, settings.get("index-url"), *(each.get("url") for each in declared if each.get("default"))]
+        if declared or settings.get("extra-index-url") or any(defaults):
+            own = uv.Indexes(main=next(filter(None, defaults), ""), takes_extra=False)
+    return own
 
 
 def is_package(folder: Path) -> bool:
     """Whether `uv sync` or `poetry install` would install the app itself. A list of requirements says so with `.`."""
     project = read_toml(folder / PROJECT)
-    if _existing(folder, *LISTS) or not _tool(project, "poetry").get("package-mode", True):
+    if _existing(folder, *LISTS) or not tool(project, "poetry").get("package-mode", True):
         return False
-    return bool(_tool(project, "uv").get("package", "build-system" in project))
+    return bool(tool(project, "uv").get("package", "build-system" in project))
 
 
 def has_programs(folder: Path) -> bool:
     """Whether the app's own package declares any."""
     project = read_toml(folder / PROJECT)
-    return "scripts" in {*project.get("project", ()), *_tool(project, "poetry")}
-
-
-def list_unhashed(lock: Table, python: str) -> list[str]:
-    """The packages whose wheel for this Python is not in uv's lock, because that was made for other versions."""
-    if _covers(lock, python):
-        return []
-    fitting = re.compile(rf"-(cp{python.replace('.', '')}|abi3|none)-")
-    names = []
-    for package in lock["package"]:
-        wheels = package.get("wheels", ())
-        if wheels and not fitting.search(str(wheels)):
-            names.append(package["name"])
-    return names
-
-
-def read_toml(path: Path) -> Table:
-    """Empty for a missing file."""
-    if not path.is_file():
-        return {}
-    try:
-        return tomllib.loads(read_text(path, "a TOML file"))
-    except (ValueError, RecursionError) as error:
-        raise UsageError(f"{path} is not TOML: {error}", hint="correct it") from None
+    return "scripts" in {*project.get("project", ()), *tool(project, "poetry")}
 
 
 def _of_list(file: Path, settings: Sequence[Path]) -> Packages:
@@ -145,111 +165,17 @@ def _of_list(file: Path, settings: Sequence[Path]) -> Packages:
         if names and "://" not in line:
             raise UsageError(f"{file} takes {names[0]} from your shell", hint="write its value into the file")
         logins |= {name: os.environ[name] for name in names if name in os.environ}
-    has_own_index = any(line.startswith(("-i", "--index-url")) for line in lines)
     lists = [*listed.files(), *settings]
-    return Packages(file.parent, file.name, lists, list(listed.local_sources()), has_own_index, logins)
+    return Packages(file.parent, file.name, lists, list(listed.local_sources()), _list_indexes(lines), logins)
 
 
-def _covers(lock: Table, python: str) -> bool:
-    from packaging.specifiers import SpecifierSet  # imported late: most commands need none
-
-    return SpecifierSet(lock.get("requires-python", "")).contains(FULL_PYTHON.get(python, python))
-
-
-def _export_uv_lock(folder: Path, scratch: Path, python: str) -> list[str]:
-    """An export has hashes, which makes any mirror safe.
-
-    Nothing is resolved, unless the lock is for other versions of Python, as `uv init` writes it on a newer one.
-    """
-    lock = read_toml(folder / UV_LOCK)
-    listed = scratch / f"{UV_LOCK}.txt"
-    export = ["export", "--frozen", "--no-default-groups", "--no-emit-project", "--output-file", str(listed)]
-    uv.run(export, folder, scratch, f"{UV_LOCK} cannot be read")
-    text = listed.read_text("utf-8")
-    for name in list_unhashed(lock, python):
-        text = re.sub(rf"(?m)^({name}==.*?)( \\\n +--hash=\S+)+", r"\1", text)
-    listed.write_text(text, "utf-8")
-    is_complete = _covers(lock, python)
-    return [*["--no-deps"] * is_complete, "-r", str(listed), *_index_options(lock["package"])]
-
-
-def _export_poetry_lock(folder: Path, scratch: Path) -> list[str]:
-    """uv cannot read this lock, and before Poetry 2 it does not say which packages are only for development.
-
-    So uv resolves the project's dependencies, within the locked versions and their hashes.
-    """
-    locked = read_toml(folder / POETRY_LOCK)["package"]
-    wanted, pins = scratch / f"{PROJECT}.txt", scratch / f"{POETRY_LOCK}.txt"
-    wanted.write_text("\n".join(_dependencies(read_toml(folder / PROJECT))), "utf-8")
-    pins.write_text("\n".join(map(_pin, locked)), "utf-8")
-    return ["-r", str(wanted), "-c", str(pins), *_index_options(locked)]
-
-
-def _pin(package: Table) -> str:
-    """A package of Poetry's lock as a requirement."""
-    given = package.get("source", {})
-    markers = package.get("markers", "")
-    if isinstance(markers, dict):  # by group of dependencies
-        markers = markers.get("main", "")
-    condition = f" ; {markers}" if markers else ""
-    if _is_from_index(package):
-        hashes = "".join(f" --hash={file['hash']}" for file in package.get("files", ()))
-        return f"{package['name']}=={package['version']}{condition}{hashes}"
-    address = given["url"] if "://" in given["url"] or given["type"] == "git" else os.path.join(".", given["url"])  # noqa: PTH118
-    if given["type"] == "git":
-        below = f"#subdirectory={given['subdirectory']}" if "subdirectory" in given else ""
-        address = f"git+{address}@{given['resolved_reference']}{below}"
-    return f"{package['name']} @ {address}{condition}"
-
-
-def _dependencies(project: Table) -> list[str]:
-    """The requirements of a project. Those in Poetry's own notation have no versions, which its lock has."""
-    if listed := project.get("project", {}).get("dependencies"):
-        return list(listed)
-    requirements = []
-    for name, given in _tool(project, "poetry").get("dependencies", {}).items():
-        details = given if isinstance(given, dict) else {}
-        if name == "python" or details.get("optional"):
-            continue
-        extras = ",".join(details.get("extras", ()))
-        markers = f"sys_platform == '{details['platform']}'" if "platform" in details else details.get("markers")
-        requirements.append(f"{name}[{extras}]" + (f" ; {markers}" if markers else ""))
-    return requirements
-
-
-def _refuse_outdated(file: Path, project: Table, locked: Sequence[Table]) -> None:
-    names = {_normal_name(package["name"]) for package in locked}
-    always = (requirement for requirement in _dependencies(project) if ";" not in requirement)
-    if lacking := [name for name in map(_normal_name, always) if name not in names]:
-        raise UsageError(f"{file} lacks {', '.join(lacking)}", hint=f"run {file.stem} lock")
-
-
-def _is_from_index(package: Table) -> bool:
-    given = package.get("source")
-    return not given or "registry" in given or given.get("type") == "legacy"
-
-
-def _origin(package: Table) -> str:
-    """The address or path of a locked package, or of its index."""
-    given = package.get("source", {"registry": _PYPI})
-    return str(given.get("url") or next(iter(given.values())))
-
-
-def _index_options(locked: Sequence[Table]) -> Iterator[str]:
-    indexes = {_origin(package) for package in locked if _is_from_index(package)}
-    addresses = sorted(index for index in indexes if "://" in index and index != _PYPI)
-    if addresses and _PYPI not in indexes:
-        yield f"--index-url={addresses.pop()}"
-    yield from (f"--extra-index-url={address}" for address in addresses)
-    yield from (f"--find-links={index}" for index in indexes if "://" not in index)
-
-
-def _normal_name(requirement: str) -> str:
-    return re.sub(r"[-_.]+", "-", _NAME.findall(requirement)[0]).lower()
-
-
-def _tool(project: Table, name: str) -> Table:
-    return dict(project.get("tool", {}).get(name, {}))
+def _list_indexes(lines: Sequence[str]) -> uv.Indexes:
+    """The indexes of a list. If it has PyPI as an extra one, the others are asked before that."""
+    named = [(match[1], os.path.expandvars(match[2])) for match in map(_INDEX.match, lines) if match]
+    main = next((address for option, address in named if option != "--extra-index-url"), "")
+    has_extra_pypi = any(uv.is_pypi(address) and address != main for _, address in named)
+    private = [address for _, address in named if not uv.is_pypi(address)]
+    return uv.Indexes(main, first=private if has_extra_pypi else ())
 
 
 def _existing(folder: Path, *names: str) -> list[Path]:

@@ -20,10 +20,7 @@ from primetime.core.architectures import MACHINES
 from primetime.core.errors import UsageError
 
 _NEWEST_GLIBC = 40  # that uv has a name for
-_INSTALL = (
-    *("pip", "install", "--no-compile-bytecode", "--no-installer-metadata"),
-    "--index-strategy=unsafe-best-match",  # as pip chooses
-)
+_INSTALL = ("pip", "install", "--no-compile-bytecode", "--no-installer-metadata")
 
 
 @dataclass(frozen=True)
@@ -74,7 +71,7 @@ class Installer:
     folder: Path
     scratch: Path
     problem: str
-    has_own_index: bool
+    indexes: uv.Indexes
     variables: Mapping[str, str]
 
     def install(self, arguments: Sequence[str], *, prefers_wheels: bool) -> Path:
@@ -101,8 +98,9 @@ class Installer:
     def _run(self, made: Path, arguments: Sequence[str]) -> None:
         settings = uv.read_pip_settings()
         words = [*_INSTALL, "--link-mode=hardlink", f"--python={made}", *self.target.options, *arguments]
-        words += uv.as_options(settings, self.has_own_index)
-        uv.run(words, self.folder, self.scratch, self.problem, {**uv.as_variables(settings), **self.variables})
+        words += uv.as_options(settings)
+        variables = {**uv.as_variables(settings, self.indexes), **self.variables}
+        uv.run(words, self.folder, self.scratch, self.problem, variables)
 
     def _move_to_target(self, made: Path) -> None:
         """Rename the folder of packages. Headers of C have this Python in their path, and no host compiles."""

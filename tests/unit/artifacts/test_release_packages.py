@@ -1,13 +1,17 @@
 """uv installs an app's packages for the hosts, into a virtual environment that has nothing of this machine."""
 
+import functools
 import hashlib
 import os
-import re
 import shutil
 import subprocess
 import sys
 import tarfile
+import threading
 import zipfile
+from collections.abc import Iterator
+from contextlib import nullcontext
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -19,6 +23,7 @@ from primetime.artifacts.release.runtime import Context
 from primetime.core import distributions, notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.providers import downloads
+from tests.support.projects import Project
 from tests.support.wheels import publish
 
 pytestmark = pytest.mark.merge
@@ -238,6 +243,7 @@ name = "shop"
 version = "1"
 source = { virtual = "." }
 dependencies = [{ name = "rules" }]
+metadata = { requires-dist = [{ name = "rules", specifier = ">=1" }] }
 [[package]]
 name = "rules"
 version = "1.0"
@@ -275,31 +281,173 @@ def test_a_lock_gives_its_version_and_refuses_other_bytes(app, project, name, te
     assert installed(app, "rules/__init__.py") == "1.0"
 
 
-def test_a_lock_for_a_newer_python_gives_its_versions_and_the_hashes_that_it_has(app, program, monkeypatch):
-    monkeypatch.setattr(notices, "send", (said := []).append)
-    for tag in ("cp311", "cp314", "cp315"):
-        write_wheel(Path("index"), tag, f"{tag}-{tag}-manylinux_2_17_x86_64")
-    publish(Path("index"), "backport", code="backport")
-    publish(Path("index"), "pure", "backport; python_version < '3.12'", code="pure")
-    write(app, {"pyproject.toml": PROJECT.replace("3.11", "3.14") % '"rules", "pure"'})
-    lock(app, program)
-    locked = (app / "uv.lock").read_text().replace('registry = "../index"', 'registry = "https://pypi.org/simple"')
-    locked = re.sub(r'path = "(.+\.whl)"', rf'url = "https://index.test/\1", hash = "sha256:{"0" * 64}"', locked)
-    write(app, {"uv.lock": locked})
-    with pytest.raises(PrimetimeError, match="Hash mismatch for `pure"):
-        build(app)
+def serve(index: str, name: str, *requires: str, version: str = "1.0", tag: str = "py3-none-any") -> str:
+    """Add a wheel to the index in a folder, and return its address. The module has the index's name."""
+    folder = Path(index, name)
+    folder.mkdir(parents=True, exist_ok=True)
+    publish(folder, name, *requires, version=version, code=f"{index} {version}")
+    added = (folder / f"{name}-{version}-py3-none-any.whl").rename(folder / f"{name}-{version}-{tag}.whl")
+    with zipfile.ZipFile(added, "a") as archive:
+        archive.comment = tag.encode()  # so that each has its own hash
+    digests = {wheel.name: hashlib.sha256(wheel.read_bytes()).hexdigest() for wheel in folder.glob("*.whl")}
+    links = [f'<a href="{wheel}#sha256={digest}">{wheel}</a>' for wheel, digest in digests.items()]
+    (folder / "index.html").write_text("\n".join(links))
+    return f"{os.environ['INDEXES']}/{index}"
 
-    digest = hashlib.sha256(Path("index/pure-1.0-py3-none-any.whl").read_bytes()).hexdigest()
-    write(app, {"uv.lock": locked.replace("0" * 64, digest)})
-    assert installed(app, "rules.py") == "cp311"
-    assert installed(app, "backport/__init__.py") == "backport"
-    assert "no hashes for Python 3.11's wheels of rules," in said[-1]
+
+@pytest.fixture
+def public(app: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
+    """The address of this machine's index, in which a stranger has published `tally`."""
+    handler = functools.partial(SimpleHTTPRequestHandler, directory=Path.cwd())
+    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        monkeypatch.setenv("INDEXES", f"http://127.0.0.1:{server.server_port}")
+        monkeypatch.delenv("PIP_NO_INDEX")
+        monkeypatch.setenv("PIP_INDEX_URL", serve("public", "tally", version="99.0"))
+        yield os.environ["PIP_INDEX_URL"]
+        server.shutdown()
+
+
+def lock_with(index: str, folder: Path, program: Path) -> None:
+    options = [f"--default-index={index}", "--no-cache", "--quiet", "--python", sys.executable]
+    subprocess.run([program, "lock", *options], cwd=folder, check=True)
+
+
+NAMED = '[[tool.uv.index]]\nname = "company"\nurl = "COMPANY"\n'
+WORKSPACE = '[tool.uv.workspace]\nmembers = ["shop", "libs/*"]\n'
+
+
+@pytest.mark.parametrize(
+    ("files", "variables"),
+    [
+        ({"pyproject.toml": PROJECT % '"tally"' + NAMED}, {}),
+        ({"pyproject.toml": PROJECT % '"tally"' + NAMED + "default = true"}, {}),
+        ({"pyproject.toml": PROJECT % '"tally"' + NAMED}, {"PIP_EXTRA_INDEX_URL": "PUBLIC"}),
+        ({"pyproject.toml": PROJECT % '"tally"', "../pyproject.toml": WORKSPACE + NAMED}, {}),
+        ({"requirements.txt": "--extra-index-url COMPANY\ntally"}, {}),
+        ({"requirements.txt": "-i COMPANY\ntally"}, {}),
+        ({"requirements.txt": "-i COMPANY\n--extra-index-url PUBLIC\ntally"}, {}),
+        ({"requirements.txt": "tally"}, {"PIP_EXTRA_INDEX_URL": "COMPANY"}),
+        ({"requirements.txt": "tally"}, {"PIP_INDEX_URL": "COMPANY", "PIP_EXTRA_INDEX_URL": "PUBLIC"}),
+    ],
+)
+def test_a_stranger_s_newer_package_does_not_replace_the_company_s(app, public, monkeypatch, files, variables):
+    company = serve("company", "tally")
+    monkeypatch.setattr(uv, "is_pypi", lambda address: address == public)
+    write(app, {name: text.replace("COMPANY", company).replace("PUBLIC", public) for name, text in files.items()})
+    for name, value in variables.items():
+        monkeypatch.setenv(name, {"COMPANY": company, "PUBLIC": public}[value])
+    assert installed(app, "tally/__init__.py") == "company 1.0"
+
+
+def test_an_index_for_one_locked_package_hides_no_other_one(app, public, program):
+    serve("company", "rules", version="0.1")
+    serve("public", "rules")
+    explicit = NAMED.replace("COMPANY", serve("company", "tally")) + "explicit = true\n"
+    sources = '[tool.uv.sources]\ntally = { index = "company" }\n'
+    write(app, {"pyproject.toml": PROJECT % '"tally", "rules"' + explicit + sources})
+    lock_with(public, app, program)
+    assert [installed(app, f"{name}/__init__.py") for name in ("tally", "rules")] == ["company 1.0", "public 1.0"]
+
+
+def test_a_member_of_a_workspace_gets_its_own_packages_from_the_lock_above(app, public, program):
+    for name in ("rules", "other"):
+        serve("public", name)
+    sources = "[tool.uv.sources]\nshared = { workspace = true }\n"
+    backend = AS_PACKAGE[AS_PACKAGE.index("[build-system]") :]
+    write(app, {"pyproject.toml": PROJECT % '"shared"' + sources})
+    write(Path(), {"pyproject.toml": PROJECT.replace("shop", "top") % '"other"' + WORKSPACE})
+    shared = PROJECT.replace("shop", "shared") % '"rules"' + backend
+    write(Path("libs/shared"), {"pyproject.toml": shared, "src/shared/__init__.py": "first"})
+    lock_with(public, Path(), program)
+    serve("public", "rules", version="2.0")
+    assert installed(app, "rules/__init__.py") == "public 1.0"
+    with pytest.raises(KeyError):
+        installed(app, "other/__init__.py")
+    write(Path("libs/shared"), {"src/shared/__init__.py": "second"})
+    assert installed(app, "shared/__init__.py") == "second"
+
+
+@pytest.mark.parametrize("pythons", [">=3.11", "==3.11.1"], ids=["here", "not on this machine"])
+def test_an_outdated_lock_is_refused_until_it_is_made_again(app, public, program, pythons):
+    serve("public", "rules")
+    write(app, {"pyproject.toml": PROJECT % '"rules>=1.0"'})
+    lock_with(public, app, program)
+    serve("public", "rules", version="1.1")
+
+    def require_corrected_version():
+        write(app, {"pyproject.toml": PROJECT.replace(">=3.11", pythons) % '"rules>=1.1"'})
+
+    require_corrected_version()
+    with pytest.raises(UsageError, match=r"(?s)rules>=1\.1.*run uv lock"):
+        build(app)
+    write(app, {"pyproject.toml": PROJECT % '"rules>=1.1"'})
+    lock_with(public, app, program)
+    require_corrected_version()
+    assert installed(app, "rules/__init__.py") == "public 1.1"
+
+
+def test_a_lock_of_the_public_index_is_up_to_date_on_a_machine_with_a_mirror(app, public, monkeypatch):
+    serve("public", "rules")
+    digest = hashlib.sha256(Path("public/rules/rules-1.0-py3-none-any.whl").read_bytes()).hexdigest()
+    write(app, {"pyproject.toml": PROJECT % '"rules>=1"', "uv.lock": UV_LOCK % digest})
+    monkeypatch.setenv("UV_DEFAULT_INDEX", public)
+    assert installed(app, "rules/__init__.py") == "public 1.0"
+
+
+@pytest.mark.parametrize("needed", ["compiled", "backported"])
+def test_a_lock_for_a_newer_python_is_refused_only_if_it_lacks_a_hash(app, public, program, needed):
+    for tag in ("cp311", "cp314"):
+        serve("public", "compiled", tag=f"{tag}-{tag}-manylinux_2_17_x86_64")
+    serve("public", "backport")
+    serve("public", "backported", "backport; python_version < '3.12'")
+    newer = PROJECT.replace("3.11", "3.14")
+    write(app, {"pyproject.toml": newer % '"tally"'})
+    lock_with(public, app, program)
+    assert installed(app, "tally/__init__.py") == "public 99.0"
+
+    write(app, {"pyproject.toml": newer % f'"{needed}"'})
+    lock_with(public, app, program)
+    with pytest.raises(UsageError, match=r'write requires-python = ">=3\.11" in pyproject\.toml, and run uv lock'):
+        build(app)
+    write(app, {"pyproject.toml": PROJECT % f'"{needed}"'})
+    lock_with(public, app, program)
+    assert installed(app, f"{needed}/__init__.py") == "public 1.0"
+
+
+@pytest.mark.parametrize(
+    ("constraint", "is_met"),
+    [
+        *((each, True) for each in ("^1", "^0.9 || ^1", "~1", "~1.0.0", "~=1.0", "1.0", "1.*", "*", ">=0.1, <2")),
+        *((each, False) for each in ("^1.1", "^0.9", "~0.9", "1.1", "2.*", ">1.0", ">=0.1 !=1.0")),
+    ],
+)
+def test_poetry_s_lock_must_meet_the_project_s_constraint(app, constraint, is_met):
+    write(app, {"pyproject.toml": f'[tool.poetry.dependencies]\nrules = "{constraint}"', "poetry.lock": POETRY_LOCK})
+    with nullcontext() if is_met else pytest.raises(UsageError, match="run poetry lock"):
+        PYTHON.other_inputs(app)
+
+
+@pytest.mark.release  # it downloads hatch-vcs
+def test_a_package_takes_its_version_from_git_s_tags(app, monkeypatch):
+    monkeypatch.delenv("PIP_NO_INDEX")
+    project = '[project]\nname = "shop"\ndynamic = ["version"]\n[tool.hatch.version]\nsource = "vcs"\n'
+    backend = '[build-system]\nrequires = ["hatchling", "hatch-vcs"]\nbuild-backend = "hatchling.build"\n'
+    write(app, {"pyproject.toml": project + backend, "shop/__init__.py": ""})
+    repository = Project(app, app)
+    repository.git("init")
+    repository.commit()
+    repository.git("tag", "v1.2.3")
+    assert installed(app, "shop-1.2.3.dist-info/METADATA")
+    repository.commit()
+    commit = repository.git("rev-parse", "--short=9", "HEAD")
+    assert installed(app, f"shop-1.2.4.dev1+g{commit}.dist-info/METADATA")
 
 
 @pytest.mark.parametrize(
     ("files", "message"),
     [
-        ({"pyproject.toml": PROJECT % '"rules", "new"', "uv.lock": UV_LOCK}, "uv.lock lacks new: run uv lock"),
+        ({"pyproject.toml": PROJECT % '"rules", "new"', "poetry.lock": POETRY_LOCK}, "lacks new: run poetry lock"),
         ({"pyproject.toml": '[tool.poetry.dependencies]\nrules = "1"'}, "run poetry lock"),
         ({"pyproject.toml": "[project"}, "is not TOML"),
         ({"requirements.txt": "unused==1.0\nunused==2.0"}, "unused==1.0 and unused==2.0"),
