@@ -37,14 +37,17 @@ _HOLD_LOGIN = program_beside(__file__, "hold_login.sh")
 _HOLD_LOGIN_AT_TERMINAL = program_beside(__file__, "hold_login_at_terminal.sh")
 _HOLD_FOLDER = program_beside(__file__, "hold_folder.sh")
 _MASTER = ("-N", "-oControlMaster=yes", "-oControlPersist=no", "-oLogLevel=INFO")  # INFO tells why a port was refused
-# ssh's messages after those of a proxy command that has failed
-_AFTER_PROXY = ("kex_exchange_identification: Connection closed", "Connection closed by UNKNOWN", "stdio forwarding")
+# ssh's messages that follow the one with the cause: that of a proxy command, of a late greeting, or of the server
+_AFTER_CAUSE = re.compile(
+    r"kex_exchange_identification: Connection closed|Connection closed by UNKNOWN|stdio forwarding"
+    r"|Connection to \S+ port \d+ timed out|Disconnected from "
+)
 
 
 def reason(errors: str) -> str:
     """The line of ssh's error output that says why it ended; empty if there is none."""
     lines = errors.strip().splitlines()
-    return ([line for line in lines if not line.startswith(_AFTER_PROXY)] or lines or [""])[-1]
+    return ([line for line in lines if not _AFTER_CAUSE.match(line)] or lines or [""])[-1]
 
 
 class SharedLogin:

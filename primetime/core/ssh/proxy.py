@@ -12,6 +12,7 @@ from pathlib import Path
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import PACKAGE
+from primetime.core.ssh.logins import reason
 
 JUMP_CONFIG = "PRIMETIME_JUMP_CONFIG"  # an ssh configuration for the jump host, instead of ~/.ssh/config
 SSM_PROGRAMS = ("aws", "session-manager-plugin")
@@ -50,7 +51,7 @@ class ProxyProcess:
             self._process = subprocess.Popen(command, stdin=end, stdout=end, stderr=self._errors)
 
     def close(self, within_s: float = END_S) -> str:
-        """End the command, by force after `within_s`, and return its last message."""
+        """End the command, by force after `within_s`, and return the message that says why it ended."""
         self.socket.close()
         try:
             self._process.wait(within_s)
@@ -59,4 +60,4 @@ class ProxyProcess:
             self._process.wait()
         with self._errors:
             self._errors.seek(0)
-            return self._errors.read().decode(errors="replace").strip().rpartition("\n")[2]
+            return reason(self._errors.read().decode(errors="replace"))

@@ -9,9 +9,12 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
+from pyinfra.api.exceptions import ConnectError
 
+from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, FastSSH
 from primetime.core import ssh
 from primetime.core.paths import child_environment
 from primetime.core.ssh import logins as ssh_logins
@@ -131,6 +134,27 @@ def test_a_login_that_has_ended_is_made_again(servers):
     servers.disconnect()
     wait_for(lambda: forward.ensure() != first, "a new login")
     assert (greeting_at(forward), servers.logins) == (b"SSH-", {NODE: 2})
+
+
+def connect_for_converge(config):
+    connector = object.__new__(FastSSH)
+    connector.host = SimpleNamespace(name=NODE, data=SimpleNamespace(ssh_config=str(config), get={}.get))
+    connector.connect()
+
+
+def test_a_converge_tries_again_while_sshd_does_not_greet(servers, monkeypatch):
+    monkeypatch.setattr(ssh, "_connect_limit", lambda _: 1)
+    servers.frozen.add(NODE)
+    with pytest.raises(ConnectError, match="timed out during banner exchange"):
+        connect_for_converge(servers.config)
+    wait_for(lambda: len(servers.held) == LOGIN_ATTEMPTS, "each login")
+
+
+def test_a_converge_tries_a_refused_key_once(servers):
+    with pytest.raises(ConnectError, match="Permission denied"):
+        servers.is_key_revoked = True
+        connect_for_converge(servers.config)
+    assert len(servers.transports) == 1
 
 
 def test_the_successor_of_a_host_does_not_get_its_login(servers):
