@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import re
 import shlex
 import subprocess
@@ -21,10 +22,25 @@ from primetime.core.waiting import stretch
 NO_LOGIN = "cannot be reached as root"  # the start of a server's problem; ssh's error follows
 _FIXED = ("StrictHostKeyChecking yes", "BatchMode yes", "LogLevel ERROR", "ServerAliveCountMax 4")
 # Options of `ssh -G` that decide about a login. Others, such as RemoteCommand, are for the operator's own sessions.
-_FILES = ("identityfile", "certificatefile", "identityagent", "pkcs11provider", "securitykeyprovider")
+_FILES = (
+    "identityfile",
+    "certificatefile",
+    "identityagent",
+    "pkcs11provider",
+    "securitykeyprovider",
+    "revokedhostkeys",
+)
 _OPTIONS = (
     *("hostname", "user", "port", "addressfamily", "bindaddress", "identitiesonly", "gssapiauthentication"),
-    *("hostkeyalias", "userknownhostsfile", "globalknownhostsfile", "knownhostscommand", "revokedhostkeys"),
+    *("hostkeyalias", "knownhostscommand"),
+)
+_FILE_LISTS = ("userknownhostsfile", "globalknownhostsfile")
+# These are copied only if they differ from ssh's default. With HostKeyAlgorithms, it would not prefer the known key.
+_IF_CHANGED = (
+    *("kexalgorithms", "ciphers", "macs", "hostkeyalgorithms", "casignaturealgorithms", "requiredrsasize"),
+    *("pubkeyacceptedalgorithms", "pubkeyauthentication", "preferredauthentications", "hostbasedauthentication"),
+    *("gssapikeyexchange", "gssapitrustdns", "gssapiserveridentity", "gssapiclientidentity"),
+    *("verifyhostkeydns", "checkhostip", "bindinterface", "ipqos", "compression", "rekeylimit"),
 )
 
 
@@ -65,6 +81,8 @@ def config_for(topology: str, login: Login, server: Server) -> str:
     options = _resolved(login, target)
     lines = [f"{key} {value}" for key, value in options if key in _OPTIONS]
     lines += [f"{key} {quoted(value)}" for key, value in options if key in _FILES]
+    lines += [f"{key} {_quoted_paths(value)}" for key, value in options if key in _FILE_LISTS]
+    lines += [f"{key} {value}" for key, value in options if key in _IF_CHANGED and (key, value) not in _defaults()]
     lines = [f"UserKnownHostsFile {quoted_path(login.known_hosts)}", *lines] if login.known_hosts else lines
     lines = [*lines, *_proxy(login, dict(options), target, folder), *_FIXED]
     lines += [f"ConnectTimeout {stretch(60):.0f}", f"ServerAliveInterval {stretch(15):.0f}"]
@@ -86,16 +104,31 @@ def _resolved(login: Login, target: str) -> tuple[tuple[str, str], ...]:
             options += [option, value]
     if login.key:
         options.append("-oIdentitiesOnly=yes")
-    done = subprocess.run(["ssh", "-G", *options, target], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    return _list_options(*options, target)
+
+
+@cache
+def _defaults() -> tuple[tuple[str, str], ...]:
+    return _list_options("-F", os.devnull, "any")
+
+
+def _list_options(*words: str) -> tuple[tuple[str, str], ...]:
+    done = subprocess.run(["ssh", "-G", *words], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
         raise UsageError(f"ssh cannot read its configuration: {' '.join(done.stderr.split())}", hint="correct it")
     return tuple((key, value) for key, _, value in (line.partition(" ") for line in done.stdout.splitlines()))
 
 
+def _quoted_paths(listed: str) -> str:
+    """`ssh -G` joins paths with spaces, and quotes none."""
+    return " ".join(map(quoted, re.split(r" (?=[/~])", listed)))
+
+
 def _proxy(login: Login, options: dict[str, str], target: str, folder: Path) -> list[str]:
     if not (jump := login.jump or options.get("proxyjump")):
         command = options.get("proxycommand", "")
-        return [f"ProxyCommand {command.replace('%n', target)}"] if command else []
+        passes_socket = f"ProxyUseFdpass {options.get('proxyusefdpass', 'no')}"
+        return [f"ProxyCommand {command.replace('%n', target)}", passes_socket] if command else []
     address, port, config = options["hostname"], int(options["port"]), _jump_config(login, folder)
     address = f"[{address}]" if ":" in address else address
     earlier, _, last = jump.rpartition(",")

@@ -70,6 +70,16 @@ def test_the_operator_s_way_to_a_server_is_kept(folder: Path, line: str, part: s
     assert part in options(folder, f"{OWN} {line}\n")["proxycommand"]
 
 
+def test_the_operator_s_algorithms_and_checks_are_kept_but_no_default_is_written(folder: Path) -> None:
+    wanted = {"kexalgorithms": "curve25519-sha256", "pubkeyacceptedalgorithms": "ssh-rsa", "verifyhostkeydns": "true"}
+    wanted |= {"proxycommand": "tunnel", "proxyusefdpass": "yes"}
+    lines = "".join(f" {key} {value}\n" for key, value in wanted.items())
+    found = options(folder, f'{OWN}{lines} UserKnownHostsFile "/my hosts/known" /second\n')
+    assert {key: found[key] for key in wanted} == wanted
+    [written] = [file.read_text() for file in folder.glob(f"a home/servers/racks/{SERVER.name}-*")]
+    assert 'userknownhostsfile "/my hosts/known" "/second"' in written and "hostkeyalgorithms" not in written
+
+
 def test_a_missing_file_or_a_broken_configuration_is_named(folder: Path) -> None:
     with pytest.raises(UsageError, match=r"key is .*/lost, which is not a file"):
         options(folder, key=str(folder / "lost"))
