@@ -6,23 +6,26 @@ import pytest
 
 from primetime.core import notices
 from primetime.core.git_checkout import contains, head
+from primetime.inventory.records.checkout import RECENT_COMMITS
 from tests.support.git_team import GitTeam
 from tests.support.guarded_cluster import GuardedCluster
 
 pytestmark = pytest.mark.merge
 
-LONG = [pytest.param(seed, 3, marks=pytest.mark.release) for seed in (1, 2)]
+# With few recent commits, the trails begin within the week, as they do in an old project.
+LONG = [pytest.param(*case, marks=pytest.mark.release) for case in ((1, 3, RECENT_COMMITS), (2, 2, 4))]
 
 
-@pytest.mark.parametrize(("seed", "rounds"), [(0, 1), *LONG])
+@pytest.mark.parametrize(("seed", "rounds", "recent_commits"), [(0, 1, RECENT_COMMITS), *LONG])
 def test_a_converge_is_refused_exactly_if_it_undoes_an_unseen_edit(
-    seed, rounds, tmp_path, monkeypatch, capsys, no_local_hosts
+    seed, rounds, recent_commits, tmp_path, monkeypatch, capsys, no_local_hosts
 ):
     GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)
     for function in (head, contains):
         monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
     monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
     monkeypatch.setattr(notices, "_listeners", [])
+    monkeypatch.setattr("primetime.inventory.records.checkout.RECENT_COMMITS", recent_commits)
     team = GitTeam(tmp_path, random.Random(seed))
     team.walk(rounds)
     assert not team.faults, "\n".join(team.faults)
