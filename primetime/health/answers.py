@@ -9,11 +9,13 @@ import re
 import socket
 import time
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from primetime.health import units
 
 WAIT_S = 5.0
+SILENT = "/run/primetime-silent-{}"  # marks a service that the next converge must ask again, even without a change
 _PORT = re.compile(r"^\S+ +\d+ +\d+ +\S+:(\d+) ", re.MULTILINE)
 
 Probe = Mapping[str, Any]  # the fields of rolespec.probes.Probe
@@ -57,10 +59,14 @@ def find_silence(probe: Probe, answers: Answers) -> str:
         return f"nothing listens on port {port}"
     if answers[port] is None:
         return f"port {port} does not answer within {WAIT_S:.0f} s"
-    return f"port {port} closes the connection without an answer" if probe["needs_text"] and not answers[port] else ""
+    if probe["needs_text"] and not answers[port]:
+        return f"port {port} refuses or closes the connection without an answer"
+    return ""
 
 
 def look(probes: Sequence[Probe], services: Sequence[str]) -> dict[str, Any]:
     """The `answers`, and those of the services that are `starting`: they are still within their time for that."""
+    for service in services:
+        Path(SILENT.format(service)).unlink(missing_ok=True)
     starting = [unit.name for unit in units.read(services) if unit.age_s < units.start_limit_s(unit.name)]
     return {"answers": ask(probes), "starting": starting}

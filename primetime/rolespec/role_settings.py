@@ -56,7 +56,7 @@ class RoleSettings:
     watched_for: ClassVar[str] = "monitoring"  # if this group has a host, or for a setting: `warehouse_engine: spark`
     reaches_as: ClassVar[str] = ""  # may also connect to ports that are open to this group
     needed_for_votes: ClassVar[bool] = True  # if not, its outage raises a ticket instead of a page
-    probe: ClassVar[str] = ""  # a request that `status` sends to its first endpoint: an HTTP path, or any other text
+    probe: ClassVar[str] = ""  # what `status` and `converge` send to its first endpoint: an HTTP path, or other text
 
     validated_with: ClassVar[tuple[str, ...]] = ()  # other roles on its host in `validate`, besides those in `needs`
     validate_memory_mb: ClassVar[int] = 0  # memory of that host; 0: 256 MiB and what the other roles need
@@ -78,7 +78,7 @@ class RoleSettings:
 
     @staticmethod
     def judge_probe(answer: str) -> str:
-        """The problem that an answer to `probe` shows, for `status`. By default, any answer is good."""
+        """The problem that an answer to `probe` shows. By default, any answer is good."""
         return ""
 
     def closed_ports(self) -> tuple[int, ...]:

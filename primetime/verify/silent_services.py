@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Collection
 from typing import NamedTuple
 
@@ -26,22 +27,24 @@ class _Question(NamedTuple):
     services: tuple[str, ...]
 
 
-def watch(run: Run, node: LiveNode, up: Collection[str], started: Collection[str], within_s: float) -> dict[str, str]:
-    """Wait until the services that are `up` answer. Returns the reason for each one that does not.
+def watch(run: Run, node: LiveNode, up: Collection[str], unproved: Collection[str], within_s: float) -> dict[str, str]:
+    """Wait until the services that are `up` answer. Returns the reason for each one that does not, and marks it.
 
-    The wait lasts `within_s`, or as long as a unit allows for its start. The role judges the answers of the services
-    that this converge has `started`. Of any other, a trial has done so, or its problem is older than the converge.
+    The wait lasts `within_s`, or as long as a unit allows for its start. The role judges the answers of `unproved`
+    services. Of any other, a trial has done so, or its problem is older than the converge.
     """
     deadline = waiting.deadline(within_s)
     pending = _list_questions(node, up)
     while pending:
         services = sorted({service for question in pending for service in question.services})
         seen = ask.look(run, [question.probe._asdict() for question in pending], services)
-        problems = {question: _find_problem(question, seen["answers"], started) for question in pending}
+        problems = {question: _find_problem(question, seen["answers"], unproved) for question in pending}
         pending = [question for question in pending if problems[question]]
         may_answer_later = any(service in seen["starting"] for question in pending for service in question.services)
         if waiting.deadline(0) >= deadline and not may_answer_later:
-            return {question.services[0]: f"after the converge, {problems[question]}" for question in pending}
+            reasons = {question.services[0]: f"after the converge, {problems[question]}" for question in pending}
+            run(shlex.join(["touch", *map(answers.SILENT.format, reasons)]))
+            return reasons
         if pending:
             waiting.pause(POLL_S)
     return {}
@@ -61,10 +64,10 @@ def _list_questions(node: LiveNode, up: Collection[str]) -> list[_Question]:
     return questions
 
 
-def _find_problem(question: _Question, given: answers.Answers, started: Collection[str]) -> str:
+def _find_problem(question: _Question, given: answers.Answers, unproved: Collection[str]) -> str:
     """A member of a quorum is not judged, since the converge may have left out the others."""
     if silence := answers.find_silence(question.probe._asdict(), given):
         return silence
     answer = given[str(question.probe.port)]
-    is_judged = not question.role.quorum and any(service in started for service in question.services)
+    is_judged = not question.role.quorum and any(service in unproved for service in question.services)
     return question.role.judge_probe(answer) if answer and is_judged else ""

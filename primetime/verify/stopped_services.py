@@ -30,7 +30,7 @@ ROUND_S = 10.0  # of one command on the host
 
 def add_failures(report: ConvergeReport, topology: Topology, here: bool = False) -> ConvergeReport:
     """The report of a converge, with a failure for each such service. `here`: this host has converged itself."""
-    if report.failures or not (report.changes or report.services):
+    if report.failures or not (report.changes or report.services or report.unproved):
         return report
     return replace(report, failures=tuple(_find(report, topology, here)))
 
@@ -39,7 +39,7 @@ def _find(report: ConvergeReport, topology: Topology, here: bool) -> list[Failur
     """Examines changed hosts, and hosts with a project's services. Each failure has the service's journal."""
     inventory = live(topology, here)
     away = frozenset(() if here else maintenance.windows(topology))
-    visited = {name for name, _ in (*report.changes, *report.services)} - away
+    visited = {name for name, _ in (*report.changes, *report.services, *report.unproved)} - away
     specs = [spec for spec in inventory.topology.nodes if spec.name in visited]
     if not specs:
         return []
@@ -52,12 +52,12 @@ def _find(report: ConvergeReport, topology: Topology, here: bool) -> list[Failur
 
         ran_before = [unit.removesuffix(".service") for name, unit in report.ran_before if name == spec.name]
         # A host that converges itself may be ahead of the hosts that its services need.
-        started = [unit for name, unit in report.first_starts if name == spec.name and not here]
+        unproved = [unit for name, unit in report.unproved if name == spec.name and not here]
         titles = _titles(spec, report)
         try:
             up, down = watch(run, list(titles), ran_before)
-            is_changed = any(name == spec.name for name, _ in report.changes)
-            silent = silent_services.watch(run, node, up, started, _timeout_s()) if is_changed and not down else {}
+            is_asked = not down and any(name == spec.name for name, _ in (*report.changes, *report.unproved))
+            silent = silent_services.watch(run, node, up, unproved, _timeout_s()) if is_asked else {}
             failures = []
             for unit, why in (down | silent).items():
                 said = f"{why}, and nothing was put back\n{_journal(run, unit, topology)}"

@@ -214,7 +214,7 @@ def _wait_until_ready(topology: Topology, report: ConvergeReport, limit: Sequenc
 
 def _add_stopped_services(topology: Topology, report: ConvergeReport, reporter: Reporter) -> ConvergeReport:
     """The report, with a failure for each service that the converge has left down."""
-    if report.failures or not (report.changed or report.services):
+    if report.failures or not (report.changed or report.services or report.unproved):
         return report
     from primetime.verify import stopped_services  # imported late: an unchanged converge must be quick
 

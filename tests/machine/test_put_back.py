@@ -204,6 +204,17 @@ def test_a_collector_starts_again_without_a_taken_port_and_the_next_one_stays_un
     wait_for(lambda: all(len(acknowledged[each]) > counts[each] for each in EDGES), "both acknowledge events again")
 
 
+def test_a_collector_without_workers_gets_its_files_back_and_the_next_one_stays_untouched(project):
+    look = "systemctl show -P MainPID primetime-collector"
+    before = on(project, "edge-2", look)
+    with edited(project, "templates/collector/nginx.conf.j2", "{{ collector.worker_connections }}", "2000000000"):
+        failures = fail_to_converge(project)
+    assert failures.keys() == {"edge-1"}
+    assert "port 8080 does not answer" in failures["edge-1"] and PUT_BACK in failures["edge-1"]
+    assert on(project, "edge-2", look) == before
+    assert [request(address, Collector.port, "/ready")[0] for address in EDGES] == [200, 200]
+
+
 def test_promtool_tests_a_setting_before_any_change(project):
     with declaring(project, "settings: {monitoring_remote_write: 'http://127.0.0.1:9090/100%/write'}"):
         error = project.shell("primetime converge", 2).stderr

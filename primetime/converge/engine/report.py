@@ -160,7 +160,7 @@ class ConvergeReport:
     `changes_with_roles` are the `changes` with the inventory `group` of each. `new_hosts` had no converge before.
     `stays` has the `node`, `role` and `what` of other things that a removed role leaves, such as a login.
     `ran_before` are the (host, service) that ran before the first change, and that no operation has stopped.
-    `first_starts` are the (host, service) that did not run before, and that the converge has started.
+    `unproved` are the (host, service) that were started without a trial, or failed a probe in the last converge.
     """
 
     changed: int
@@ -179,7 +179,7 @@ class ConvergeReport:
     new_hosts: tuple[str, ...] = ()
     stays: tuple[Mapping[str, str], ...] = ()
     ran_before: tuple[tuple[str, str], ...] = ()
-    first_starts: tuple[tuple[str, str], ...] = ()
+    unproved: tuple[tuple[str, str], ...] = ()
 
     @property
     def changes_with_deploys(self) -> tuple[TitledChange, ...]:

@@ -255,7 +255,7 @@ def _report_of(result: dict[str, Any], refused: list[HostRefusal]) -> ConvergeRe
         always_runs=tuple((host, operation) for host, operation in result["always_runs"]),
         services=tuple((host, service) for host, service in result["services"]),
         ran_before=tuple((host, service) for host, service in result["ran_before"]),
-        first_starts=tuple((host, service) for host, service in result["first_starts"]),
+        unproved=tuple((host, service) for host, service in result["unproved"]),
         role_errors=tuple(map(RoleError._make, result["role_errors"])),
         failures=tuple(Failure(**failure) for failure in result["failures"]),
         not_tried=tuple(NotTried(**left_out) for left_out in result["not_tried"]),
@@ -295,7 +295,7 @@ def _apply_later_steps(
         new_hosts=first.new_hosts + rest.new_hosts,
         stays=first.stays + rest.stays,
         ran_before=first.ran_before + rest.ran_before,
-        first_starts=first.first_starts + rest.first_starts,
+        unproved=first.unproved + rest.unproved,
     )
 
 

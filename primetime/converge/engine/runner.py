@@ -124,7 +124,7 @@ class Run:
             "always_runs": repetition.declared_among([(each.host, each.operation) for each in changed], self.state),
             "services": services.kept_running(self.state),
             "ran_before": ran_before.list_services(),
-            "first_starts": watch.list_first_starts(self.state),
+            "unproved": watch.list_unproved(self.state),
             "role_errors": self.state.role_errors,
             "warnings": [*self.state.warnings, *masked_secrets.list_warnings()],
             "plan": plan,

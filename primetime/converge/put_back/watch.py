@@ -34,9 +34,10 @@ from primetime.converge.put_back.expectations import Expectation
 from primetime.converge.restart import is_active, state_of
 from primetime.core.masking import masked
 from primetime.drivers.ssh.site import PYTHON, source_of_call
+from primetime.health import answers
 
 DID_NOT_RUN = "Nothing was put back, because it did not run before this converge."
-_LIST_KEPT = f"ls {kept_files.FOLDER} 2>/dev/null || true"
+_LIST_KEPT = f"ls {kept_files.FOLDER} 2>/dev/null; ls -d {answers.SILENT.format('*')} 2>/dev/null || true"
 LOGIN_WITHIN_S = 40  # less than the converge waits for a silent host
 LOGIN_PAUSE_S = 0.5
 
@@ -76,12 +77,14 @@ def is_tried(of: Host, op_hash: str) -> bool:
     return any(op_hash in each.trials for each in _watches.get(of, {}).values())
 
 
-def list_first_starts(of: State) -> list[tuple[str, str]]:
-    """(host, service) of each one that has been started without a trial."""
-    starts = []
+def list_unproved(of: State) -> list[tuple[str, str]]:
+    """(host, service) of each one that was started without a trial, or was silent after the last converge."""
+    unproved = []
     for this in of.inventory:
-        starts += [(str(this.name), name) for name, each in _watches.get(this, {}).items() if each.is_first_started]
-    return starts
+        for name, each in _watches.get(this, {}).items():
+            if each.is_first_started or answers.SILENT.format(name) in list_kept(this):
+                unproved.append((str(this.name), name))
+    return unproved
 
 
 def list_readers(of: Host, path: str) -> dict[str, str]:
@@ -94,7 +97,7 @@ def list_readers(of: Host, path: str) -> dict[str, str]:
 
 
 def list_kept(of: Host) -> list[str]:
-    """The names in a host's folder of unfinished changes."""
+    """The names in a host's folder of unfinished changes, and the paths of its marks of silent services."""
     if of not in _with_copies:
         _with_copies[of] = str(of.get_fact(Command, command=_LIST_KEPT) or "").split()
     return _with_copies[of]

@@ -246,11 +246,17 @@ def test_a_dependent_that_stops_fails_the_trial_unless_its_own_files_change_too(
     assert hosts.arguments["start"]["verdict"] == verdict
 
 
-@pytest.mark.parametrize(("state", "first_starts"), [("active", []), ("inactive", [("a", "shop")])])
-def test_a_start_without_a_trial_is_reported(hosts, state, first_starts):
+@pytest.mark.parametrize(("state", "unproved"), [("active", []), ("inactive", [("a", "shop")])])
+def test_a_start_without_a_trial_is_reported(hosts, state, unproved):
     hosts.state = state
     hosts.converge(CHANGE, "restart()")
-    assert watch.list_first_starts(hosts.converging) == first_starts
+    assert watch.list_unproved(hosts.converging) == unproved
+
+
+def test_a_service_that_was_silent_after_the_last_converge_is_reported_without_a_change(hosts):
+    hosts.prepare()
+    watch.list_kept(hosts.a).append("/run/primetime-silent-shop")
+    assert watch.list_unproved(hosts.converging) == [("a", "shop")]
 
 
 def test_an_upload_is_no_trial(hosts):

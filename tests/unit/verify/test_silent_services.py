@@ -16,7 +16,12 @@ FULL = READY | {"8080": "HTTP/1.1 503 No\r\n\r\nthe spool is full"}
 
 
 @pytest.fixture
-def watch(monkeypatch):
+def commands():
+    return []
+
+
+@pytest.fixture
+def watch(monkeypatch, commands):
     """Each of `rounds` has the answers, and whether the services are still within their time for a start."""
 
     def watch(group, *rounds, up=None, started=()):
@@ -29,7 +34,7 @@ def watch(monkeypatch):
         monkeypatch.setattr(silent_services, "POLL_S", 0)
         node = SimpleNamespace(groups=["base", group], address="127.0.0.1", settings=lambda role: role())
         services = [*silent_services.settings_classes()[group].services, "primetime-firewall"]
-        return silent_services.watch(None, node, services if up is None else up, started, 0)
+        return silent_services.watch(commands.append, node, services if up is None else up, started, 0)
 
     return watch
 
@@ -39,15 +44,16 @@ def watch(monkeypatch):
     [
         (READY, [COLLECTOR], ""),
         (READY | {"8080": None}, [], "port 8080 does not answer within 5 s"),
-        (READY | {"8080": ""}, [], "port 8080 closes the connection without an answer"),
+        (READY | {"8080": ""}, [], "port 8080 refuses or closes the connection without an answer"),
         ({"8080": READY["8080"]}, [], "nothing listens on port 9145"),
         (FULL, [COLLECTOR], "collector is not ready (the spool is full)"),
         (FULL, [], ""),
     ],
 )
-def test_a_service_must_answer_and_one_that_is_new_must_answer_well(watch, answers, started, reason):
+def test_a_service_must_answer_and_one_that_is_new_must_answer_well(watch, commands, answers, started, reason):
     expected = {COLLECTOR: f"after the converge, {reason}"} if reason else {}
     assert watch("collector", (answers, False), started=started) == expected
+    assert commands == [f"touch /run/primetime-silent-{name}" for name in expected]
 
 
 def test_a_slow_service_has_its_unit_s_time_for_a_start(watch):
