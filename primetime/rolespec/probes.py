@@ -11,6 +11,7 @@ from primetime.rolespec.role_settings import RoleSettings
 GET = "GET {} HTTP/1.0\r\nHost: localhost\r\n\r\n"
 # For roles without a `probe`, by protocol. These need no login and little work. Any answer shows that it runs.
 _BY_PROTOCOL = {"redis": "PING\r\n", **dict.fromkeys(("http", "hadoop", "tls"), GET.format("/-/healthy"))}
+_WORKER = ("app_worker", "worker")  # this port leads to the app, which may be busy with one job for hours
 
 
 class Probe(NamedTuple):
@@ -49,7 +50,8 @@ def of_role(settings: RoleSettings, address: str) -> list[Probe]:
     for endpoint in endpoints:
         if endpoint.transport != "tcp" or endpoint.leader_only or settings.group == "base":
             continue
-        request = request_for(type(settings), endpoint, endpoints)
+        is_worker = (settings.group, endpoint.name) == _WORKER
+        request = "" if is_worker else request_for(type(settings), endpoint, endpoints)
         needs_text = bool(request and (settings.probe or endpoint.scrape)) and endpoint.protocol != "tls"
         service = service_of(settings.services, endpoint)
         probes.append(Probe("127.0.0.1" if endpoint.loopback else address, endpoint.port, request, needs_text, service))

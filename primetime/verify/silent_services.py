@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import time
 from collections.abc import Collection
 from typing import NamedTuple
 
@@ -40,13 +41,14 @@ def watch(run: Run, node: LiveNode, up: Collection[str], unproved: Collection[st
         seen = ask.look(run, [question.probe._asdict() for question in pending], services)
         problems = {question: _find_problem(question, seen["answers"], unproved) for question in pending}
         pending = [question for question in pending if problems[question]]
+        if not pending:
+            break
         may_answer_later = any(service in seen["starting"] for question in pending for service in question.services)
-        if waiting.deadline(0) >= deadline and not may_answer_later:
+        if time.monotonic() >= deadline and not may_answer_later:
             reasons = {question.services[0]: f"after the converge, {problems[question]}" for question in pending}
             run(shlex.join(["touch", *map(answers.SILENT.format, reasons)]))
             return reasons
-        if pending:
-            waiting.pause(POLL_S)
+        waiting.pause(POLL_S)
     return {}
 
 

@@ -90,3 +90,8 @@ def test_each_of_monitoring_s_services_has_its_own_port():
         ("primetime-alertmanager", "10.0.0.2", 9093),
         ("primetime-prober", "127.0.0.1", 9115),
     ]
+
+
+@pytest.mark.parametrize(("group", "asked"), [("app_web", [8109]), ("app_worker", [8118, 8119]), ("balancer", [8405])])
+def test_no_request_goes_through_a_proxy_to_what_is_behind_it(group, asked):
+    assert [probe.port for probe in probes.of_role(settings_classes()[group](), "10.0.0.2") if probe.request] == asked
