@@ -113,6 +113,7 @@ def render(
                 shows=shows,
                 series=series or {},
                 votes_per_viewer=1,
+                origins=settings.origins,
                 shows_file=root / "shows.lua",
                 address="127.0.0.1",
                 run_path=root / "run",

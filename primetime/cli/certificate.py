@@ -36,7 +36,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     )
     renewing.add_argument("--now", action="store_true", help="renew it even if it does not expire soon")
     renewing.add_argument(
-        "--during-show", action="store_true", help="on air, also restart a collector that has no HTTPS yet"
+        "--during-show", action="store_true", help="on air, also drop a name, or restart a collector without HTTPS"
     )
     add_allow_behind(renewing)
     trusting = actions.add_parser(

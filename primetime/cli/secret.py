@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.cli import add_topology
+from primetime.cli.host_options import add_during_show, overrides_of
 from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.paths import page
@@ -43,6 +44,8 @@ def add(parser: argparse.ArgumentParser) -> None:
     keeping.add_argument("--to", metavar="FOLDER", help="write the keys and secrets there, without encryption")
     accepting = actions.add_parser("accept", help="keep new values that a restore has named")
     accepting.add_argument("name", nargs="+", help="name from the output of `restore` or `show ready`")
+    add_during_show(setting)
+    add_during_show(rotating)
     for action in (listing, setting, rotating, keeping, accepting):
         add_topology(action, of_action=True)
 
@@ -70,10 +73,10 @@ def _set(topology: Topology, arguments: argparse.Namespace, console: Console) ->
     if arguments.previous:
         if arguments.name is None:
             raise UsageError("--previous excludes --from", hint="name one secret")
-        put_back(topology, arguments.name, console)
+        put_back(topology, arguments.name, console, overrides_of(arguments))
         return _print_next_steps(topology, [arguments.name], console, "set", "put back the previous value of")
     if arguments.name is None:
-        names = set_kept(topology, Path(arguments.folder).expanduser(), console)
+        names = set_kept(topology, Path(arguments.folder).expanduser(), console, overrides_of(arguments))
         if not names:
             console.print(f"nothing was set: {arguments.folder} has no secret of {topology.name}")
         return _print_next_steps(topology, names, console, "set")
@@ -84,12 +87,19 @@ def _set(topology: Topology, arguments: argparse.Namespace, console: Console) ->
         text = decoded(
             inputs.read_stream(sys.stdin.buffer, "standard input", "a file with the value"), "standard input"
         )
-    set_secret(topology, name, text.removesuffix("\n").removesuffix("\r"), console)
+    set_secret(topology, name, text.removesuffix("\n").removesuffix("\r"), console, overrides_of(arguments))
     return _print_next_steps(topology, [name], console, "set")
 
 
 def _rotate(topology: Topology, arguments: argparse.Namespace, console: Console) -> dict[str, Any]:
-    rotation = rotate(topology, arguments.name, every=arguments.all, key=arguments.key, reporter=console)
+    rotation = rotate(
+        topology,
+        arguments.name,
+        every=arguments.all,
+        key=arguments.key,
+        reporter=console,
+        overrides=overrides_of(arguments),
+    )
     result = _print_next_steps(topology, rotation.rotated, console, "rotated")
     for name, reason in rotation.not_rotated.items():
         console.print(f"not rotated: {name}, because {reason}", colour="yellow")

@@ -10,7 +10,7 @@ from pyinfra import host
 from pyinfra.api import StringCommand, operation
 from pyinfra.facts.server import Command
 
-from primetime.certificates import own_authority, pem
+from primetime.certificates import lost_names, own_authority, pem
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import program_beside
@@ -66,3 +66,8 @@ def given(secret: Value) -> Value:
             f"secret {secret.name} is not a certificate with its key ({error})",
             hint=f"cat chain.pem key.pem | base64 -w0 | {program.command('secret', 'set', secret.name)}",
         ) from None
+
+
+def valid_names(given_pem: Value) -> list[str]:
+    """The names for which the result of `given` is valid now."""
+    return lost_names.valid_names(pem.read(given_pem.text).certificates[0])

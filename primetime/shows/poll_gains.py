@@ -1,4 +1,4 @@
-"""The gain of each open poll between two readings of the nodes' metrics, and the polls that nobody has opened."""
+"""Reads polls from the nodes' metrics: their gains between two readings, those on air, and unopened ones."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from typing import NamedTuple
 from primetime.core.plurals import plural
 from primetime.core.terminal.visible import visible
 from primetime.core.vote_outcomes import COUNTED, FAULTS, REASONS
+from primetime.storage.polls.last_votes import ON_AIR_S
 
 WINDOW_S = 1.5  # planned between two readings
 
@@ -22,6 +23,7 @@ _SAMPLE = re.compile(
     r"primetime_(?:collector_open_poll_votes|collector_refused_votes_total|shipper_votes_total)" + _POLL
 )
 _UNOPENED = re.compile(r"primetime_collector_unopened_poll_votes" + _POLL)
+_OPEN, _LAST_VOTE = "primetime_collector_open_poll_votes", "primetime_collector_last_vote_timestamp_seconds"
 _CLOCKS = ("primetime_collector_report_timestamp_seconds", "primetime_shipper_report_timestamp_seconds")
 
 
@@ -99,6 +101,22 @@ def read_unopened(pages: Sequence[Mapping[str, float]]) -> list[UnopenedPoll]:
                 key = _key(match)
                 votes[key] = max(votes[key], round(value))
     return [UnopenedPoll(*key, votes[key]) for key in sorted(votes.keys() - opened)]
+
+
+def read_on_air(pages: Sequence[Mapping[str, float]]) -> list[PollGain]:
+    """The open polls with a vote in the last ten minutes, by each collector's own clock.
+
+    A collector that does not report that time yet counts any vote as recent.
+    """
+    on_air = set[tuple[str, str]]()
+    for page in pages:
+        for name, votes in page.items():
+            if match := re.match(_OPEN + _POLL, name):
+                voted_s = page.get(name.replace(_OPEN, _LAST_VOTE, 1))
+                is_recent = votes > 0 if voted_s is None else page[_CLOCKS[0]] - voted_s < ON_AIR_S
+                if is_recent:
+                    on_air.add(_key(match))
+    return [PollGain(*key) for key in sorted(on_air)]
 
 
 def seconds_between(reading: Reading) -> float:

@@ -60,10 +60,9 @@ def open_polls(nodes: Sequence[Health]) -> list[PollGain]:
     return poll_gains.read([reading for node in nodes for reading in _readings(node)])
 
 
-def has_open_poll(nodes: Sequence[Health]) -> bool:
+def polls_on_air(nodes: Sequence[Health]) -> list[PollGain]:
     """Needs only the page BEFORE, so it takes no time."""
-    pages = [_samples(node, BEFORE) for node in nodes]
-    return bool(poll_gains.read([(page, page) for page in pages]))
+    return poll_gains.read_on_air([_samples(node, BEFORE) for node in nodes])
 
 
 def unopened_polls(nodes: Sequence[Health]) -> list[UnopenedPoll]:

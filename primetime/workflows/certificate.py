@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 
-from primetime.certificates import acme, dns, external_account, given_files, pem, renewal, roots
+from primetime.certificates import acme, dns, external_account, given_files, lost_names, pem, renewal, roots
 from primetime.certificates.renewal import SECRET
 from primetime.converge import converge
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.interruptions import Interruption
 from primetime.core.paths import home, page
 from primetime.core.progress import SILENT, Reporter
 from primetime.core.refusals import CheckoutBehind
@@ -74,10 +75,19 @@ def renew(topology: Topology, now: bool, overrides: Overrides, reporter: Reporte
         changing(topology, "certificate renew", overrides, Terms(checks_commit=False)) as change,
         reporter.stage("install"),
     ):
+        change.check_interruptions(_list_lost_names(outdated, bundle))
         set_up = partial(_set_up_https, change, reporter)
         failures = collector_certificates.install(outdated, bundle, set_up, reporter.progress)
         change.exit_code = 3 if failures else 0
     return Renewal(bundle, list(dict.fromkeys(host.name for host in outdated if host.name not in failures)), failures)
+
+
+def _list_lost_names(hosts: Sequence[collector_certificates.Collector], bundle: pem.Bundle) -> list[Interruption]:
+    lost = []
+    for host in hosts:
+        names = lost_names.find(host.served, bundle.names) if host.served else []
+        lost += [Interruption(f"take the name {name} from {host.name}") for name in names]
+    return lost
 
 
 def require_valid(topology: Topology, reporter: Reporter) -> None:

@@ -76,6 +76,10 @@ class Change:
         is_behind = self.seen.checks_checkout and self.seen.lag and self.seen.lag.is_behind
         return str(self.review.applied.get("commit", "")) if is_behind else ""
 
+    @property
+    def has_cluster(self) -> bool:
+        return self._state.exists()
+
     @cached_property
     def _state(self) -> ClusterState:
         return state_of(self.topology)
@@ -145,7 +149,7 @@ class Change:
             self.seen = replace(self.seen, lag=Lag(is_behind=review.is_behind))
 
     def _list_interruptions(self) -> list[Interruption]:
-        """The steps that are known without a plan: the action's own harm, and the early end of a show."""
+        """The steps that are known without a plan: the action's own harm, and shows that end early or go."""
         hosts = self._terms.hosts
         is_harmless = hosts is not None and not any(air.carries_votes(self.topology, host) for host in hosts)
         if self.policy.harm and not is_harmless:
@@ -155,7 +159,11 @@ class Change:
         ends = {show.name: show.until for show in air.shows_within(self.topology, timedelta())}
         applied = air.shows_within(self.record.imposed_on(self.topology), timedelta())
         shortened = [show for show in applied if show.name not in ends or ends[show.name] < show.until]
-        return [Interruption(f"end {show.name} early") for show in shortened]
+        steps = [f"end {show.name} early" for show in shortened]
+        if self.action == "up" and self.topology.scaling_collectors:  # new members converge themselves
+            removed = set(self.record.shows) - {DRILL_SHOW, *self.topology.shows}
+            steps += [f"take the show {name} from each new collector" for name in sorted(removed)]
+        return list(map(Interruption, steps))
 
     def _with_air(self, planned: Sequence[Interruption]) -> Situation:
         """The situation for these steps. Hosts are asked only while their answer can change the verdict."""

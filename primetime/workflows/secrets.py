@@ -14,8 +14,9 @@ from primetime.inventory.records.restored_secrets import Replaced
 from primetime.topology import Topology
 from primetime.topology.secrets import earlier, given
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows import kept_outside
+from primetime.workflows import kept_outside, token_keys
 from primetime.workflows.changing import changing
+from primetime.workflows.policy import NO_OVERRIDES, Overrides
 
 
 @dataclass(frozen=True)
@@ -50,12 +51,14 @@ def list_secrets(topology: Topology) -> list[SecretInfo]:
     ]
 
 
-def set_secret(topology: Topology, name: str, text: str, reporter: Reporter = SILENT) -> None:
+def set_secret(
+    topology: Topology, name: str, text: str, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES
+) -> None:
     """Store a value. UsageError if it is not one printable line, or too long."""
-    _set(topology, name, text, reporter, erases=True)
+    _set(topology, name, text, reporter, overrides, erases=True)
 
 
-def _set(topology: Topology, name: str, text: str, reporter: Reporter, *, erases: bool) -> None:
+def _set(topology: Topology, name: str, text: str, reporter: Reporter, overrides: Overrides, *, erases: bool) -> None:
     name = secrets.require_declared(topology, name)
     if not text or not text.isprintable():
         raise UsageError(f"{name} was not set", hint="pass one line of printable characters on standard input")
@@ -71,7 +74,8 @@ def _set(topology: Topology, name: str, text: str, reporter: Reporter, *, erases
         from primetime.certificates import external_account  # imported late: slow
 
         external_account.parse(text)
-    with changing(topology, "secret set"):
+    with changing(topology, "secret set", overrides) as change:
+        token_keys.before_replacing(change, {name: text})
         given.note(topology, secret, text)
         replaced = earlier.replace(topology, {name: text})
         converge_record.note_new_secrets(topology, [name])
@@ -97,17 +101,19 @@ def _erase(topology: Topology, replaced: Sequence[str], reporter: Reporter) -> N
             store.erase_history(name)
 
 
-def put_back(topology: Topology, name: str, reporter: Reporter = SILENT) -> None:
+def put_back(topology: Topology, name: str, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES) -> None:
     """Exchange a value with the one that it has replaced. UsageError if there is none."""
     name = secrets.require_declared(topology, name)
     replaced = earlier.values(topology, name)
     if not replaced:
         hint = f"set one with {topology.command('secret', 'set', name)}"
         raise UsageError(f"{name} has no previous value, which only `set` keeps, for a day", hint=hint)
-    set_secret(topology, name, replaced[0], reporter)
+    set_secret(topology, name, replaced[0], reporter, overrides)
 
 
-def set_kept(topology: Topology, folder: Path, reporter: Reporter = SILENT) -> list[str]:
+def set_kept(
+    topology: Topology, folder: Path, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES
+) -> list[str]:
     """Store the values in a folder of `secret keep`, and return their names."""
     declared = secrets.declared(topology)
     names = []
@@ -116,7 +122,7 @@ def set_kept(topology: Topology, folder: Path, reporter: Reporter = SILENT) -> l
             reporter.print(f"left out {name}, which {topology.name} does not use")
             continue
         # A recovery does not wait for AWS, and replaces only values that were made a moment ago.
-        _set(topology, name, text.removesuffix("\n").removesuffix("\r"), reporter, erases=False)
+        _set(topology, name, text.removesuffix("\n").removesuffix("\r"), reporter, overrides, erases=False)
         names.append(name)
     kept_secrets.note(topology, names)
     return names
@@ -161,6 +167,7 @@ def rotate(
     every: bool = False,
     key: bool = False,
     reporter: Reporter = SILENT,
+    overrides: Overrides = NO_OVERRIDES,
 ) -> Rotation:
     """Generate new values for `names`, and with `every` for all that no other system holds. `key` encrypts anew."""
     declared = {name: secret for name, (_, secret) in secrets.declared(topology).items()}
@@ -185,13 +192,15 @@ def rotate(
             command = ("backup", "key", "--new") if name == backup_keys.SECRET else ("secret", "set", name)
             hint = f"set a new value with {topology.command(*command)}"
             raise UsageError(f"{name} cannot be generated", hint=hint)
-    with changing(topology, "secret rotate"):
+    with changing(topology, "secret rotate", overrides) as change:
+        new = {name: declared[name].make() for name in chosen}
+        token_keys.before_replacing(change, new)
         store = secrets.store(topology)
         if key:
             reporter.print(f"{store.change_key()}; the old key now opens only copies that were made before")
         replaced = []
         if chosen:
-            replaced = earlier.replace(topology, {name: declared[name].make() for name in chosen}, can_undo=False)
+            replaced = earlier.replace(topology, new, can_undo=False)
             converge_record.note_new_secrets(topology, chosen)
         _erase(topology, replaced, reporter)
     return Rotation(chosen, skipped)

@@ -8,7 +8,7 @@ from pyinfra.operations import files
 
 from primetime.certificates import pem, renewal
 from primetime.certificates.serving import APP_PEM
-from primetime.converge import this_host, tls
+from primetime.converge import admissions, this_host, tls
 from primetime.converge.operations import secret_file
 from primetime.inventory import phones
 from primetime.rolespec.settings import from_data
@@ -23,15 +23,18 @@ def write_certificate(topology: Topology, web: AppWeb, user: str) -> OperationMe
     if web.tls != "proxy":
         return files.file(name="Remove the proxy's certificate", path=APP_PEM, present=False)
     if not collector.certificate_is_given:
+        names = [this_host.address(), *app_entrance.names(topology)]
+        admissions.compare_certificate(web.services[0], APP_PEM, names)
         return tls.own(
             name="Write the proxy's certificate, of this machine's own authority",
             dest=APP_PEM,
             user=user,
-            names=[this_host.address(), *app_entrance.names(topology)],
+            names=names,
             days=collector.certificate_days,
         )
     content = tls.given(this_host.secret(renewal.SECRET))
     phones.require_app_names(topology, pem.read(content.text).names)
+    admissions.compare_certificate(web.services[0], APP_PEM, tls.valid_names(content))
     return secret_file(
         name="Write the proxy's certificate", content=content, dest=APP_PEM, user=user, group=user, mode="400"
     )

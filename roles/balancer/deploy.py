@@ -3,11 +3,11 @@
 from pyinfra import host
 from pyinfra.api import deploy
 
-from primetime.converge import tested, this_host
+from primetime.converge import admissions, tested, this_host
 from primetime.rolespec.settings import from_data
 from roles.app.settings import AppWeb
 from roles.balancer.haproxy import install_haproxy, keep_haproxy
-from roles.balancer.routes import Route, routes
+from roles.balancer.routes import Route, list_lost, routes
 from roles.balancer.settings import Balancer
 from roles.collector.settings import Collector
 
@@ -18,6 +18,8 @@ CONFIG = "/etc/primetime/balancer/haproxy.cfg"
 def balancer() -> None:
     settings = this_host.settings(Balancer)
     install_haproxy("balancer", "the balancer", this_host.packages(Balancer))
+    ways = _routes(settings)
+    admissions.withdraw("primetime-balancer", list_lost(admissions.read_file(CONFIG), ways))
     config = tested.template(
         tested.HAPROXY,
         name="Write haproxy.cfg",
@@ -27,7 +29,7 @@ def balancer() -> None:
         balancer=settings,
         address=this_host.address(),
         run_path="/run/primetime-balancer",
-        ways=_routes(settings),
+        ways=ways,
     )
     keep_haproxy(
         "primetime-balancer",

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from primetime.converge.this_host import Peer
@@ -63,6 +64,16 @@ def routes(
         app if settings.has_app_port else replace(app, port=0),
         replace(app_tls, port=0),
     ]
+
+
+def list_lost(config: str, ways: Sequence[Route]) -> Iterator[str]:
+    """The things that the text of a haproxy.cfg passes on, and one with these routes does not."""
+    names = {name for way in ways for name in way.names}
+    for name in re.findall(r"req\.ssl_sni -i (\S+)", config):
+        if name not in names:
+            yield f"the name {name}"
+    if "frontend phones\n" in config and "is_watcher" not in config and any(way.only_from for way in ways):
+        yield "plain HTTP"
 
 
 def _with_tls(route: Route, port: int, to_port: int) -> Route:

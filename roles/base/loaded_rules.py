@@ -29,3 +29,11 @@ def difference(output: str) -> str | None:
     users = {user.strip() for elements in _ELEMENTS.findall(loaded) for user in elements.split(",")}
     undeclared = sorted(users - set(allowed.splitlines()))
     return f"undeclared users (uid . port): {', '.join(undeclared)}" if undeclared else ""
+
+
+def list_public_ports(rules: str) -> dict[int, str]:
+    """Port → the group whose service has it, for the ports that the text of RULES opens to the audience."""
+    untracked = re.search(r"tcp dport \{ ([\d, ]+) \} notrack", rules)
+    public = untracked[1].split(", ") if untracked else []
+    flows = re.findall(r'\} tcp dport (\d+) accept comment "(\w+) ', rules)
+    return {int(port): group for port, group in flows if port in public}

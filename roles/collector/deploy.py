@@ -12,14 +12,14 @@ from pyinfra.facts.server import Command
 from pyinfra.operations import apt, files, systemd
 
 from primetime.artifacts.bundle import LIBRARY
-from primetime.converge import reloads, server_owner, systemd_unit, tested, this_host
+from primetime.converge import admissions, reloads, server_owner, systemd_unit, tested, this_host
 from primetime.converge.operations import remove_other_versions, system_group, system_user, unpack_tar
 from primetime.converge.restart import load_due
 from primetime.core.poll_spec import PollSpec, most_votes
 from primetime.rolespec import project_variables
 from primetime.topology.collector_defaults import budget_on_disk_mb, disk_size_command
 from roles.balancer.settings import Balancer
-from roles.collector import certificate, values
+from roles.collector import accepted, certificate, values
 from roles.collector.settings import Collector
 from roles.collector.volume import SERVICE, mount_spool
 
@@ -39,7 +39,7 @@ def collector() -> None:
     _install(settings)
     unpack_tar(name="Unpack the collector's library", tar=tar, into=bundle)
     for_restart = [*_configure(settings, bundle), *certificate.write_ticket_key(settings, TLS)]
-    for_reload = [_write_shows(), *certificate.write_secrets(settings, TLS)]
+    for_reload = [_write_shows(settings), *certificate.write_secrets(settings, TLS, RUN)]
     _activate(settings, for_restart, for_reload)
     remove_other_versions(name="Remove the collector's earlier libraries", current=bundle)
 
@@ -109,15 +109,19 @@ def _configure(settings: Collector, bundle: str) -> list[OperationMeta]:
     return [lua, lua_config, config]
 
 
-def _write_shows() -> OperationMeta:
+def _write_shows(settings: Collector) -> OperationMeta:
     polls = json.loads(project_variables.own(host.data, "polls"))["polls"]
+    series = project_variables.own(host.data, "series")
+    lost = accepted.list_lost(admissions.read_file(SHOWS), host.data.accepted_shows, series, settings.origins)
+    admissions.withdraw("primetime-collector", lost)
     return files.template(
         name="Write the declared shows",
         src="templates/collector/shows.lua.j2",
         dest=SHOWS,
         mode="644",
         shows=host.data.accepted_shows,
-        series=project_variables.own(host.data, "series"),
+        series=series,
+        origins=settings.origins,
         votes_per_viewer=most_votes(PollSpec(**poll) for poll in polls.values()),
     )
 

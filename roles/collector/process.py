@@ -32,6 +32,7 @@ def configure(node: NodeSetup) -> None:
         shows=series.accepted_shows(topology),
         series=series.calendars(topology),
         votes_per_viewer=most_votes(topology.poll_specs.values()),
+        origins=settings.origins,
     )
     node.files["lua/collector/config.lua"] = node.render(
         "templates/collector/lua/config.lua.j2",

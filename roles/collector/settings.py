@@ -69,7 +69,7 @@ class Collector(RoleSettings):
             Secret(
                 name,
                 "signs viewers' tokens in the app's backend",
-                "collectors reload it without closing a connection",
+                "collectors reload it without closing a connection, and tokens of the replaced key stop working",
                 readers=("stream", "monitoring_ready"),
                 when="checks_tokens",
                 held_by="the app's backend",

@@ -1,6 +1,7 @@
 """The values of templates that both deploy.py and process.py render."""
 
-from collections.abc import Mapping, Sequence
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from roles.shipper.settings import Shipper
@@ -27,3 +28,21 @@ def redis_sink(
     login = {"host": server[0], "port": server[1], "user": "shipper", "password": password_file}
     failover = {"sentinels": sentinels, "sentinel_port": sentinel_port} if sentinels else {"keep_s": 0.0}
     return settings.of_sink("redis") | login | failover
+
+
+def list_lost_polls(applied: str, declared: str) -> Iterator[str]:
+    """The polls, choices and further votes that one text of polls.json has, and the next one lacks."""
+    try:
+        before = json.loads(applied)["polls"]
+    except (ValueError, KeyError):  # a shipper cannot read it either
+        return
+    after = json.loads(declared)["polls"]
+    for name, poll in before.items():
+        if name not in after:
+            yield f"the poll {name}"
+            continue
+        for choice in poll["choices"]:
+            if choice not in after[name]["choices"]:
+                yield f"the choice {choice} of the poll {name}"
+        if poll.get("votes_per_viewer", 1) > after[name].get("votes_per_viewer", 1):
+            yield f"further votes of the poll {name}"

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 
+from primetime.agents.guard import live_polls
 from primetime.agents.guard.decision import CONNECTION_TAIL_S, LATE_AFTER_S, Action, InstanceState, decide
-from primetime.agents.guard.live_polls import LivePolls
 from primetime.agents.guard.member import Member
 from primetime.agents.guard.show_freeze import Quiet
 from primetime.agents.guard.target_health import TargetHealth
@@ -83,7 +83,6 @@ class Agent:
         self._adoption: Adoption | None = None
         self._freeze: Quiet | None = None
         self._health = TargetHealth(paths.metrics, member.is_healthy_target, clock) if paths.metrics else None
-        self._polls = LivePolls(paths.spool, clock)
         self._protected: bool | None = None
         self._no_backlog = Stopwatch(clock)
         self._on_time = Stopwatch(clock)
@@ -151,7 +150,7 @@ class Agent:
         return InstanceState(
             has_backlog=has_backlog,
             is_late=is_late,
-            has_live_poll=self._polls.is_any_on_air(),
+            has_live_poll=live_polls.is_any_on_air(self._paths.spool, time.time()),
             is_empty=not segments and not is_undrained,
             is_undrained=is_undrained,
             no_backlog_s=self._no_backlog.update(not has_backlog),

@@ -23,7 +23,7 @@ from primetime.core.files import read_json
 from primetime.core.poll_spec import PollSpec
 from primetime.storage.counts.encoding import vote_keys
 from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.polls import in_hbase, in_redis
+from primetime.storage.polls import in_hbase, in_redis, last_votes
 from primetime.storage.polls.records import Poll, Records, is_plain_mark, parse_polls, parse_tokens
 from primetime.storage.spool.directory import ANSWERS_FILE
 
@@ -72,7 +72,7 @@ class Publisher:
         self._tokens: dict[str, str] = {}
         self._polls: list[Poll] = []
         self._votes: dict[tuple[str, str], dict[str, int]] = {}
-        self._gained_ms: dict[tuple[str, str], int] = {}
+        self._gained_ms = last_votes.read(folder / ANSWERS_FILE)
         self._redis_version: str | None = None
         self._hbase_version = b""
         self._rescan_s = 0.0
@@ -136,7 +136,8 @@ class Publisher:
             self._redis_version = version
         votes = self._read_tallies(self._client)
         for key in votes.keys() & self._votes.keys():
-            if sum(votes[key].values()) > sum(self._votes[key].values()):
+            before = self._votes[key]
+            if any(count > before.get(choice, 0) for choice, count in votes[key].items()):  # also a changed vote
                 self._gained_ms[key] = began_ms
         self._votes = votes
         self._redis_ms = began_ms
@@ -188,6 +189,7 @@ class Publisher:
         read_ms = self._redis_ms or self._hbase_ms
         lines += [answer_line(poll, self._votes.get((poll.show, poll.name)), read_ms, now_ms) for poll in self._polls]
         lines += self._unopened_lines(now_ms)
+        lines += self._last_vote_lines(now_ms)
         self._write(ANSWERS_FILE, "".join(lines).encode())
 
     def _unopened_lines(self, now_ms: int) -> Iterator[str]:
@@ -197,6 +199,14 @@ class Publisher:
             if not poll.marks and now_ms < until_ms:
                 votes = sum(self._votes.get((poll.show, poll.name), {}).values())
                 yield f"unopened\t{poll.show}\t{quote(poll.name)}\t{votes}\t{until_ms}\n"
+
+    def _last_vote_lines(self, now_ms: int) -> Iterator[str]:
+        """Yield a line for each open poll that may have votes. Those that this host has not seen follow the opening."""
+        for poll in self._polls:
+            votes = self._votes.get((poll.show, poll.name))
+            if poll.state(now_ms) == "open" and (votes is None or any(votes.values())):
+                voted_ms = max(self._gained_ms.get((poll.show, poll.name), 0), poll.opened_ms or 0)
+                yield last_votes.format_line(poll.show, poll.name, voted_ms)
 
     def _write(self, name: str, content: bytes) -> None:
         """Replace a file if it has changed. A sync would delay the collector's commits."""

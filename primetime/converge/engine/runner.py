@@ -23,7 +23,7 @@ from pyinfra.api.exceptions import PyinfraError
 from pyinfra.api.state import StateStage
 from pyinfra_cli.exceptions import CliError, UnexpectedExternalError
 
-from primetime.converge import masked_secrets, pyinfra_patches
+from primetime.converge import admissions, masked_secrets, pyinfra_patches
 from primetime.converge.dry_run import saved_plan
 from primetime.converge.dry_run.differences import Masks
 from primetime.converge.dry_run.plan import changes, performed_changes, planned_operations, planned_stops
@@ -213,8 +213,8 @@ class Run:
             saved_plan.require_same(Path(self.arguments.plan), self.inventory.topology.file, as_saved)
 
     def _announce_stops(self, predictions: list[Prediction]) -> None:
-        stops = [] if self.arguments.here else planned_stops(predictions)
-        if stops:
+        stops = [*admissions.list_stops(self.state.inventory.get_active_hosts()), *planned_stops(predictions)]
+        if stops and not self.arguments.here:
             self._ask_parent({STOPS: stops})
 
     def _announce(self, predictions: list[Prediction], operations: int) -> None:

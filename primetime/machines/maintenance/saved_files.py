@@ -15,10 +15,11 @@ from typing import Any
 FOLDER = "etc/primetime/"
 # The calendar in that folder: whole files, passages of Lua, and keys of JSON. The history is no setting either.
 WHOLE = (
-    *("collector/shows.lua", "shipper/polls.json", "monitoring/calendar/shows.json"),
+    *("shipper/polls.json", "monitoring/calendar/shows.json"),
     *("backup/history", "base/exporter/keep-days.prom"),
 )
 PASSAGES = {
+    "collector/shows.lua": rb"(?ms)^    names = .*?^    votes_per_viewer = [^\n]*$",
     "redis/tidy.lua": rb"(?ms)^local last_days = .*?^}$",
 }
 KEYS = {

@@ -33,7 +33,7 @@ class Air:
     """The reasons why a cluster must not be interrupted now."""
 
     shows: Sequence[Broadcast] = ()
-    polls: tuple[str, ...] = ()  # the open ones that gain votes, as in "poll final of quiz"
+    polls: tuple[str, ...] = ()  # the open ones with recent votes, as in "poll final of quiz"
     frozen: Sequence[str] = ()  # AWS's names of groups
 
 
@@ -80,7 +80,7 @@ def shows_within(topology: Topology, period: timedelta) -> list[Broadcast]:
 
 
 def _find_live_polls(topology: Topology) -> list[PollGain]:
-    """The open polls that gain votes. Without a collector that answers, none does."""
+    """The open polls with recent votes. Without a collector that answers, there are none."""
     from primetime.inventory.service_health import examine  # imported late: an unchanged converge must be quick
     from primetime.shows import vote_flow
 
@@ -89,10 +89,7 @@ def _find_live_polls(topology: Topology) -> list[PollGain]:
         return []
     running = [node for node in inventory.topology.in_group("collector") if _is_located(inventory, node.name)]
     asked = running[:_ASKED_COLLECTORS]
-    if not vote_flow.has_open_poll(in_parallel(lambda node: examine(inventory, node, (vote_flow.BEFORE,)), asked)):
-        return []  # without waiting for a second reading
-    polls = vote_flow.open_polls(in_parallel(lambda node: examine(inventory, node, vote_flow.READINGS), asked))
-    return [poll for poll in polls if poll.gain > 0]
+    return vote_flow.polls_on_air(in_parallel(lambda node: examine(inventory, node, (vote_flow.BEFORE,)), asked))
 
 
 def find_needed(planned: Sequence[Interruption]) -> list[Interruption]:

@@ -127,7 +127,8 @@ def _find_obstacle(seen: Situation) -> Refusal | None:
         hint = f"end the freeze with {seen.wish.command('show', 'freeze', '--end')}, {seen.way_on_air}"
         return Frozen(f"{seen.wish.name} is frozen (group {', '.join(air.frozen)}), and {harm}", hint)
     if air and air.polls:
-        return ShowOnAir(f"{air.polls[0]} is on air, since it gains votes, and {harm}", f"close it, {seen.way_on_air}")
+        problem = f"{air.polls[0]} is on air, since it has recent votes, and {harm}"
+        return ShowOnAir(problem, f"close it, {seen.way_on_air}")
     return None
 
 

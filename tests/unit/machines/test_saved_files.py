@@ -27,7 +27,7 @@ def files_of(show, setting, secret):
     ready = {"before_s": setting, "declared": {"shows": [show], "collectors": {show: 2}, "copies": setting}}
     return {
         f"{CONF}/lua/collector/config.lua": render("templates/collector/lua/config.lua.j2", **config),
-        f"{CONF}/shows.lua": render("templates/collector/shows.lua.j2", shows=[show], series=series),
+        f"{CONF}/shows.lua": render("templates/collector/shows.lua.j2", shows=[show], series=series, origins=[setting]),
         f"{CONF}/nginx.conf": str(setting),
         f"{TIDY}.lua": render("primetime/agents/standalone/redis/tidy.lua.j2", last_days={show: 1}) + f"-- {setting}",
         "/etc/primetime/ready/config.json": json.dumps(ready, indent=1, sort_keys=True) + "\n",

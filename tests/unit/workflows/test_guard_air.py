@@ -69,19 +69,24 @@ def test_a_freeze_counts_only_for_the_groups_of_the_action(monkeypatch, groups, 
     assert read(SCALING, frozen, groups) == (air.Air(frozen=frozen) if is_frozen else air.Air())
 
 
-@pytest.mark.parametrize(("gain", "polls", "readings"), [(1, ["poll final of quiz"], 2), (0, [], 2), (None, [], 1)])
-def test_three_running_collectors_are_asked_and_again_only_about_an_open_poll(monkeypatch, gain, polls, readings):
+@pytest.mark.parametrize(
+    ("votes", "voted_s", "is_on_air"),
+    [(3, 9401, True), (3, 9400, False), (0, 0, False), (3, None, True), (0, None, False)],
+)
+def test_three_running_collectors_are_asked_once_for_the_last_vote(monkeypatch, votes, voted_s, is_on_air):
     def examine(_, node, pages):
-        asked.append(node.name)
-        sample = 'primetime_collector_open_poll_votes{show="quiz",poll="final"}'
-        own = [page for page in pages if page.group == "collector" and gain is not None]
-        return Health(node, pages={page: f"{sample} {10 + gain * bool(page.delay_s)}\n" for page in own})
+        asked.append((node.name, [page.delay_s for page in pages]))
+        samples = {"report_timestamp_seconds": 10_000, f"open_poll_votes{poll}": votes}
+        if voted_s is not None:  # a collector of 0.12.0 lacks it
+            samples[f"last_vote_timestamp_seconds{poll}"] = voted_s
+        text = "".join(f"primetime_collector_{name} {value}\n" for name, value in samples.items())
+        return Health(node, pages=dict.fromkeys(pages, text))
 
-    asked = []
+    asked, poll = [], '{show="quiz",poll="final"}'
     locate(monkeypatch, FIXED, missing=["edge-1"], down=["edge-2"])
     monkeypatch.setattr(service_health, "examine", examine)
-    assert list(read(FIXED).polls) == polls
-    assert sorted(asked) == sorted(["edge-3", "edge-4", "edge-5"] * readings)
+    assert list(read(FIXED).polls) == ["poll final of quiz"] * is_on_air
+    assert sorted(asked) == [("edge-3", [0]), ("edge-4", [0]), ("edge-5", [0])]
 
 
 @pytest.mark.parametrize(

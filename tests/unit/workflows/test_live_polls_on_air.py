@@ -1,4 +1,4 @@
-"""An open poll is on air only while its votes grow, by the collector's own page."""
+"""An open poll is on air only while it has recent votes, by the collector's own page."""
 
 from contextlib import nullcontext
 
@@ -12,13 +12,16 @@ from primetime.workflows.guards import air
 from tests.support.guarded_cluster import GuardedCluster
 
 
-@pytest.mark.parametrize(("show", "gain", "is_on_air"), [("quiz", 3, True), ("quiz", 0, False), ("drill", 3, False)])
+@pytest.mark.parametrize(("show", "age_s", "is_on_air"), [("quiz", 3, True), ("quiz", 700, False), ("drill", 3, False)])
 def test_a_show_without_a_time_is_protected_by_its_poll(
-    show, gain, is_on_air, tmp_path, monkeypatch, capsys, no_local_hosts
+    show, age_s, is_on_air, tmp_path, monkeypatch, capsys, no_local_hosts
 ):
     def examine(_, node, pages=()):
-        sample = f'primetime_collector_open_poll_votes{{show="{show}",poll="final"}}'
-        texts = {page: f"{sample} {10 + gain * bool(page.delay_s)}\n" for page in pages if page.group == "collector"}
+        poll = f'{{show="{show}",poll="final"}}'
+        samples = {f"open_poll_votes{poll}": 10, f"last_vote_timestamp_seconds{poll}": 1000}
+        samples["report_timestamp_seconds"] = 1000 + age_s
+        text = "".join(f"primetime_collector_{name} {value}\n" for name, value in samples.items())
+        texts = {page: text for page in pages if page.group == "collector"}
         return service_health.Health(node, pages=texts)
 
     cluster = GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)

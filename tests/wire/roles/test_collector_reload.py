@@ -60,6 +60,22 @@ def test_open_connections_can_send_to_a_new_show_and_not_to_a_removed_one():
         assert len(server.stored()) == 2 * PHONES and "[error]" not in server.log.read_text()
 
 
+def test_open_connections_can_read_answers_on_a_page_of_a_new_origin_and_not_of_a_removed_one():
+    def allowed(origin):
+        [phone, *_] = phones
+        phone.request("POST", "/events", compact([event()]), {"Origin": origin})
+        with phone.getresponse() as response:
+            return response.getheader("Access-Control-Allow-Origin")
+
+    old, new = "https://old.example.test", "https://new.example.test"
+    with collector(origins=(old,)) as server, ExitStack() as stack:
+        phones = connect_phones(stack, server)
+        assert (allowed(old), allowed(new)) == (old, None)
+        edit_shows(server, old, f"{new}:443")
+        assert server.reload() == ""
+        assert (allowed(old), allowed(new)) == (None, new)
+
+
 def test_a_worker_that_replaces_a_crashed_one_has_the_reloaded_shows():
     with collector() as server:
         edit_shows(server, SHOW, "gala")

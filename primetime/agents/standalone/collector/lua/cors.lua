@@ -3,22 +3,16 @@
 -- responses. nginx.conf calls headers() for every response, and the handlers call preflight(). Off without origins.
 
 local answer = require "collector.answer"
-local config = require "collector.config"
+local shows = require "collector.shows"
 
 local KEEP_S = 7200 -- how long a browser may cache a preflight; this is Chromium's maximum
 local USUAL_HEADERS = "Content-Type, Content-Encoding, Authorization"
-
-local declared = {}
-for _, written in ipairs(config.origins) do
-    local origin = written:match("^(https://.+):443$") or written:match("^(http://.+):80$") or written -- as browsers send it
-    declared[origin] = origin
-end
 
 local M = {}
 
 local function allowed()
     local origin = ngx.var.http_origin
-    return origin and (declared[origin] or declared["*"])
+    return origin and (shows.origins[origin] or shows.origins["*"])
 end
 
 -- Always sets Vary: a cache must not serve one origin's response to another.
@@ -43,7 +37,7 @@ end
 
 -- Responds to a preflight request for `method` and returns true. Returns nil for any other request.
 function M.preflight(method)
-    if not config.origins[1] or ngx.req.get_method() ~= "OPTIONS" or not ngx.var.http_origin then return nil end
+    if not next(shows.origins) or ngx.req.get_method() ~= "OPTIONS" or not ngx.var.http_origin then return nil end
     ngx.header["Cache-Control"] = "no-store"
     if allowed() then
         M.grant(method)

@@ -67,6 +67,10 @@ local function open_polls(lines, open)
     if #open == 0 then return end
     family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.")
     for _, poll in ipairs(open) do sample(lines, ("open_poll_votes{%s}"):format(poll_labels(poll)), poll.votes) end
+    family(lines, "last_vote_timestamp_seconds", "gauge", "When each open poll got its last vote; 0 without any.")
+    for _, poll in ipairs(open) do
+        sample(lines, ("last_vote_timestamp_seconds{%s}"):format(poll_labels(poll)), poll.voted_ms / 1000)
+    end
     family(lines, "refused_votes_total", "counter", "Batches with a vote for an open poll that got a 400.")
     for _, poll in ipairs(open) do
         for _, reason in ipairs(outcomes.INVALID) do

@@ -19,7 +19,7 @@ local HIDDEN = "}" -- the rest of an empty public answer
 
 local digest = ffi.new("unsigned char[32]")
 local polls, tokens = {}, {} -- by path; SHA-256 → show
-local unopened = {}
+local unopened, voted_ms = {}, {}
 local is_reading, last_text = false, nil
 
 local M = {}
@@ -32,7 +32,7 @@ local function read(premature)
     local text = disk.look("survey", "poll_answers", config.spool)
     is_reading = false
     if not text or text == last_text then return end
-    polls, tokens, unopened, last_text = {}, {}, {}, text
+    polls, tokens, unopened, voted_ms, last_text = {}, {}, {}, {}, text
     for line in text:gmatch("([^\n]*)\n") do
         local show, name, read_ms, public, whole = line:match("^poll\t([^\t]+)\t([^\t]+)\t(%d+)\t{([^\t]+)\t{([^\t]+)")
         if show then
@@ -44,6 +44,8 @@ local function read(premature)
         local hex, token_show = line:match("^token\t(%x+)\t([^\t]+)")
         if hex then tokens[hex:gsub("..", from_hex)] = token_show end
         if line:find("^unopened\t") then unopened[#unopened + 1] = line end
+        local voted, at_ms = line:match("^voted\t([^\t]+\t[^\t]+)\t(%d+)")
+        if voted then voted_ms[voted] = tonumber(at_ms) end
     end
 end
 
@@ -52,14 +54,18 @@ function M.start()
     assert(ngx.timer.every(EVERY_S, read))
 end
 
--- Returns { show, name, votes } of each open poll. The name is percent-encoded. Without Redis, the votes are "NaN".
+-- Returns { show, name, votes, voted_ms } of each open poll. The name is percent-encoded. Without Redis, the votes are
+-- "NaN". Before the first vote, the time of the last one is 0.
 function M.open()
     local found = {}
     for _, poll in pairs(polls) do
         if poll.whole.rest:find('"state":"open","final":false', 1, true) then
             local counts, votes = poll.whole.rest:match(',"votes":({.*})}$'), 0
             for count in (counts or ""):gsub("\\.", ""):gmatch('":(%d+)[,}]') do votes = votes + tonumber(count) end
-            found[#found + 1] = { show = poll.show, name = poll.name, votes = counts and votes or "NaN" }
+            found[#found + 1] = {
+                show = poll.show, name = poll.name, votes = counts and votes or "NaN",
+                voted_ms = voted_ms[poll.show .. "\t" .. poll.name] or 0,
+            }
         end
     end
     return found

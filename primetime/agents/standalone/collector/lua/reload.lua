@@ -1,5 +1,5 @@
 -- Managed by primetime (roles/collector); edits are lost
--- POST /reload on the port of the metrics: every worker reads the shows, the certificate and the keys of tokens again.
+-- POST /reload on the port of the metrics: every worker reads the shows, origins, certificate and keys of tokens again.
 -- nginx's own reload would close all connections, and a crowd that connects at once needs three times the collectors.
 -- Requests are numbered in shared memory, and each worker notes there which one it has followed.
 

@@ -11,14 +11,20 @@ local AHEAD_DAYS = 366 -- each name costs keys in Redis and a table in the wareh
 local declared -- also caches the broadcasts that were seen
 local calendars
 
-local M = {} -- has `names` of the declared shows, and the most `votes_per_viewer` of any poll
+local M = {} -- has `names` of the declared shows, the most `votes_per_viewer` of any poll, and the pages' `origins`
+
+local function as_sent(origin) -- by browsers
+    return origin:match("^(https://.+):443$") or origin:match("^(http://.+):80$") or origin
+end
 
 function M.load()
     local file = dofile(config.shows_file)
-    assert(file.names[1] and file.series and file.votes_per_viewer, config.shows_file .. " is incomplete")
+    local is_complete = file.names[1] and file.series and file.votes_per_viewer and file.origins
+    assert(is_complete, config.shows_file .. " is incomplete")
     declared, calendars = {}, file.series
     for _, show in ipairs(file.names) do declared[show] = show end
-    M.names, M.votes_per_viewer = file.names, file.votes_per_viewer
+    M.names, M.votes_per_viewer, M.origins = file.names, file.votes_per_viewer, {}
+    for _, origin in ipairs(file.origins) do M.origins[as_sent(origin)] = as_sent(origin) end
 end
 
 -- Returns the days since 1970 of a date given as digits, or nil if there is no such date.

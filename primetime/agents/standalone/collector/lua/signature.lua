@@ -50,9 +50,16 @@ local keys
 function M.load()
     local read = {}
     for key in io.lines(config.token_keys) do
-        read[#read + 1] = { inner = hash_padded(key, 0x36), outer = hash_padded(key, 0x5C) }
+        read[#read + 1] = { inner = hash_padded(key, 0x36), outer = hash_padded(key, 0x5C), is_unused = #read > 0 }
     end
     keys = read
+end
+
+-- On air, a converge may replace a second key that nobody has set, unless it finds this file. It is in memory.
+local function note_use(key)
+    key.is_unused = false
+    local file = config.second_key_file and io.open(config.second_key_file, "w")
+    if file then file:close() end
 end
 
 local function is_signed_by(key, text, length)
@@ -70,6 +77,7 @@ function M.is_good(token, length)
     for number = 2, #keys do
         if is_signed_by(keys[number], token, length) then
             keys[1], keys[number] = keys[number], keys[1]
+            if keys[1].is_unused then note_use(keys[1]) end
             return true
         end
     end
