@@ -133,7 +133,7 @@ def _print_page(words: list[str], console: Console) -> int:
 
 
 def _tolerating_broken_files(arguments: argparse.Namespace) -> AbstractContextManager[None]:
-    if arguments.verb not in FOR_EMERGENCIES:
+    if arguments.verb not in FOR_EMERGENCIES and action_of(arguments) not in FOR_EMERGENCIES:
         return nullcontext()
     from primetime.rolespec import broken_files  # imported here to keep `--help` fast
 

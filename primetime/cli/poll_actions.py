@@ -11,6 +11,7 @@ from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.inventory.records import extensions
 from primetime.providers.base import provider_for
 from primetime.shows.polls.doubts import faulty_warning, unverified_warning
 from primetime.shows.polls.lifecycle import describe
@@ -26,6 +27,7 @@ from primetime.workflows import poll_list, poll_tokens, polls
 
 
 def run_action(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
+    topology = extensions.with_recorded_if_over(topology)
     _prepare(topology, arguments.action)
     if arguments.action == "token":
         return _token(live(topology), arguments, console)

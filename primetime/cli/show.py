@@ -6,10 +6,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 from primetime.cli import add_topology
-from primetime.cli.host_options import add_accept, add_dry_run, add_during_show, add_hotfix
+from primetime.cli.host_options import add_accept, add_dry_run, add_during_show, add_hotfix, overrides_of
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, seconds
+from primetime.core.quantities import count, seconds, span
 from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
 from primetime.topology.shows import needed_hosts, web_hosts
@@ -136,6 +136,12 @@ def add(parser: argparse.ArgumentParser) -> None:
     add_accept(sub)
     add_hotfix(sub)
 
+    sub = actions.add_parser("extend", help="let the broadcast on air end later, without applying anything else")
+    sub.add_argument("show", metavar="SHOW", help="a show that is on air, or has ended within three hours")
+    sub.add_argument("seconds", type=reading(span), metavar="TIME", help="added to the end of its overrun, like 30m")
+    add_topology(sub, of_action=True)
+    add_accept(sub)
+
     sub = actions.add_parser(
         "freeze", help="keep the members of all scaling groups until --end; up and converge refuse meanwhile"
     )
@@ -145,7 +151,7 @@ def add(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace, console: Console) -> int:
     does = {"calendar": _calendar, "freeze": _freeze, "capacity": _capacity, "report": _report, "audience": _audience}
-    does |= {"delete": _delete, "ready": _ready}
+    does |= {"delete": _delete, "ready": _ready, "extend": _extend}
     return does[arguments.action](arguments, console)
 
 
@@ -171,6 +177,23 @@ def _ready(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.cli import show_ready  # imported here for a quick start of the other actions
 
     return show_ready.run(arguments, console)
+
+
+def _extend(arguments: argparse.Namespace, console: Console) -> int:
+    from primetime.workflows.show_extend import extend  # imported here for a quick start of the other actions
+
+    topology = load(arguments.topology)
+    extension = extend(topology, arguments.show, arguments.seconds, overrides_of(arguments))
+    broadcast = extension.broadcast
+    console.history_note = f"{broadcast.name} is on air until {broadcast.until:%H:%M} UTC"
+    console.print(f"{console.history_note}, instead of {extension.old_end:%H:%M}")
+    for group in extension.groups:
+        console.print(f"group {group} keeps its members until then")
+    for problem in extension.problems:
+        console.print(f"warning: {problem}: watch the votes with {topology.command('status')}")
+    until = broadcast.until.isoformat()
+    console.result({"topology": topology.name, "show": broadcast.name, "until": until, "groups": extension.groups})
+    return 3 if extension.problems else 0
 
 
 def _freeze(arguments: argparse.Namespace, console: Console) -> int:
@@ -274,11 +297,11 @@ def _report(arguments: argparse.Namespace, console: Console) -> int:
     for sentence in evening.unknown:
         console.print(f"unknown: {sentence}")
     console.print(f"{summary.headline}: {summary.sentence}")
-    span = {"since": evening.window.since.isoformat(), "until": evening.window.until.isoformat()}
+    period = {"since": evening.window.since.isoformat(), "until": evening.window.until.isoformat()}
     fired = None if evening.fired is None else [entry.name for entry in evening.fired]
     runs_of = [entry.certificate.run for entry in evening.rehearsals]
     console.result(
-        {"show": evening.show, "topology": topology.name, **span, "headline": summary.headline, "good": summary.good}
+        {"show": evening.show, "topology": topology.name, **period, "headline": summary.headline, "good": summary.good}
         | {"runs": runs_of, "fired": fired, "unknown": evening.unknown, "page": str(path)}
         | {"verdict": summary.proof.to_json(), "stored": evening.totals.stored if evening.totals else None}
     )

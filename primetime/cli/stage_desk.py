@@ -7,6 +7,7 @@ from contextlib import suppress
 from primetime.certificates import own_authority
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
+from primetime.inventory.records import extensions
 from primetime.shows.polls.times import zone_of
 from primetime.stage.desk import links, session
 from primetime.stage.desk.links import Link
@@ -14,6 +15,7 @@ from primetime.topology import Topology
 
 
 def run(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
+    topology = extensions.with_recorded(topology)
     if arguments.withdraw:
         _withdraw(topology, arguments.withdraw, console)
     elif arguments.producer or arguments.watcher:

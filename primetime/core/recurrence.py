@@ -7,6 +7,9 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 from zoneinfo import ZoneInfo
 
+# On a monitoring host: broadcast → its end by `show extend`, in seconds since 1970. No converge knows this file.
+EXTENSIONS_FILE = "/run/primetime-extensions.json"
+
 
 def instants(
     start: datetime,
@@ -35,6 +38,15 @@ def stored_instants(show: Mapping[str, Any]) -> Iterator[tuple[datetime, datetim
     """`instants` of a show in a host's calendar file. Files of earlier versions lack some keys."""
     limits = {key: show[key] for key in ("skip", "weekdays", "last_date") if key in show}
     return instants(datetime.fromisoformat(show["start"]), show["time_zone"], show["repeat_days"], **limits)
+
+
+def next_stored(show: Mapping[str, Any], ends_s: Mapping[str, float], now: datetime) -> tuple[str, datetime] | None:
+    """(name, start) of such a show's first broadcast that is not over, if any. `ends_s` are the extended ends."""
+    for clock, begins in stored_instants(show):
+        name = broadcast_name(show["name"], clock, show["repeat_days"])
+        if max(begins.timestamp() + show["lasts_s"], ends_s.get(name, 0)) > now.timestamp():
+            return name, begins
+    return None
 
 
 def broadcast_name(name: str, clock: datetime, repeat_days: int | None) -> str:

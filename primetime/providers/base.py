@@ -285,6 +285,10 @@ class Provider(ABC):
         """The provider's names of the groups under `show freeze`."""
         return []
 
+    def keep_members(self, extended: Topology, old_end: datetime, new_end: datetime) -> list[str]:
+        """Let no host leave before a broadcast's new end, which `extended` has. Returns the groups that would."""
+        return []
+
     def require_awake(self) -> None:  # noqa: B027
         """Raise PrimetimeError if the cluster is parked."""
 

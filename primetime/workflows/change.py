@@ -22,6 +22,7 @@ from primetime.inventory.records.guard_record import DamagedRecord, GuardRecord
 from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Provider
 from primetime.providers.local import ownership
+from primetime.topology.shows import schedule
 from primetime.workflows import record_update
 from primetime.workflows.commands import FAULT, OTHER_POLICIES, POLICIES
 from primetime.workflows.guards import air, rules
@@ -156,7 +157,8 @@ class Change:
             return [Interruption(self.policy.harm)]
         if not (self.record and self.seen.checks_checkout and self.policy.applies_checkout):
             return []
-        ends = {show.name: show.until for show in air.shows_within(self.topology, timedelta())}
+        declared = replace(self.topology, timed=schedule.extend(self.topology.timed, self.record.extensions))
+        ends = {show.name: show.until for show in air.shows_within(declared, timedelta())}
         applied = air.shows_within(self.record.imposed_on(self.topology), timedelta())
         shortened = [show for show in applied if show.name not in ends or ends[show.name] < show.until]
         steps = [f"end {show.name} early" for show in shortened]

@@ -9,7 +9,7 @@ from contextvars import ContextVar
 from primetime.core import confirmation, interruptions, notices, objections
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.refusals import Refusal
-from primetime.inventory.records import guard_record, hotfix, review_wording
+from primetime.inventory.records import extensions, guard_record, hotfix, review_wording
 from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Provider, provider_for
 from primetime.topology import Topology, optional_groups, setting_limits
@@ -116,13 +116,16 @@ def _provider_of(cluster: Topology | Provider) -> Provider:
 
 
 def to_apply(topology: Topology, overrides: Overrides) -> Topology:
-    """The topology itself, or for a hotfix with the applied ones of the guarded values in which it is behind.
+    """The topology with what the cluster keeps: the ends of extended shows, and applied values for a hotfix.
 
     Raises UsageError for a setting with which a service cannot work.
     """
     setting_limits.require(topology)
-    if not overrides.hotfix:
-        return topology
+    return extensions.with_recorded_sizes(_as_hotfix(topology) if overrides.hotfix else topology)
+
+
+def _as_hotfix(topology: Topology) -> Topology:
+    """The topology with the applied ones of the guarded values in which it is behind."""
     with pinned(topology):
         review = Review(topology, guard_record.read(topology))
         kept = hotfix.topology_of(review)

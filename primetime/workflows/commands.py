@@ -166,6 +166,7 @@ COMMANDS = {
             "show capacity --updates 1e6 --in 5s",
             "show calendar -t production",
             "show ready quiz -t production",
+            "show extend quiz 30m -t production",
             "show report quiz-20261121",
             "show audience quiz-20261121",
         ),
@@ -179,6 +180,7 @@ COMMANDS = {
             "delete --compact": Policy(
                 DESTROYS, harm="keep the store busy", selectors=("show",), margin_s=3600, previews=True
             ),
+            "extend": LOCKED._replace(selectors=("show",)),
             "freeze": CHANGE,
         },
         lambda given: "delete --compact" if getattr(given, "compact", False) else named_action(given),
@@ -430,7 +432,7 @@ VAGRANT_POLICIES = {
 FAULT = "a fault"
 OTHER_POLICIES = {**VAGRANT_POLICIES, FAULT: Policy(READS, harm="disturb it")}
 # These work although a role or a file of settings is broken.
-FOR_EMERGENCIES = ("poll", "status", "ssh", "exec", "logs")
+FOR_EMERGENCIES = ("poll", "status", "ssh", "exec", "logs", "show extend")
 # The provider `processes` refuses these actions.
 NEEDS_HOSTS = frozenset(
     action

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from primetime.core.progress import SILENT, Reporter
-from primetime.inventory.records import converge_record
+from primetime.inventory.records import converge_record, extensions
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.provider import Ec2Provider
 from primetime.providers.ec2.scaling import roll
@@ -31,6 +31,7 @@ def scale(
         reporter.stage("scale"),
     ):
         provider.require_awake()
+        topology = extensions.with_recorded_sizes(topology)
         return up_down.scale(provider.services, topology, group, members, reporter.progress, wait, change.recheck)
 
 

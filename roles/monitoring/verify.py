@@ -16,7 +16,7 @@ from primetime.rolespec import alerts
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.incidents import PUBLIC
 from primetime.topology import load
-from primetime.topology.shows.schedule import broadcasts
+from primetime.topology.shows.schedule import LONGEST_EXTENSION, broadcasts
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited
@@ -176,8 +176,10 @@ def test_exports_every_upcoming_show(host: Host, node: LiveNode) -> None:
     shown = read(host, f"http://{node.address}:{node.settings(MonitoringCalendar).port}/metrics")
     exported = set(re.findall(r'^primetime_show_begins_timestamp_seconds\{show="([^"]+)"\}', shown, re.MULTILINE))
     now, shows = datetime.now(UTC), load(node.data["topology"]).timed
-    coming = [list(broadcasts([show], now, now + timedelta(days=8)))[:1] for show in shows]
-    assert {each.name for first in coming for each in first} <= exported
+    for show in shows:
+        coming = broadcasts([show], now, now + timedelta(days=8))[:1]
+        perhaps_extended = broadcasts([show], now - LONGEST_EXTENSION, now)
+        assert not coming or exported & {each.name for each in (*coming, *perhaps_extended)}, coming[0].name
 
 
 def test_the_distribution_s_services_are_disabled(host: Host, node: LiveNode) -> None:

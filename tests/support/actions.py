@@ -31,6 +31,7 @@ ACTIONS = {
     "show ready": ("show ready quiz", "reads"),
     "show delete": ("show delete <quiz> --yes", "destroys"),
     "show delete --compact": ("show delete <pilot> --compact --yes", "destroys stops"),
+    "show extend": ("show extend <quiz> 30m", "lock"),
     "show freeze": ("show freeze", ""),
     "rehearse": ("rehearse", "lock"),
     "poll open": ("poll open <quiz> <q1>", ""),

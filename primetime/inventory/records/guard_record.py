@@ -18,6 +18,7 @@ from primetime.inventory.records.cluster_state import ClusterState, state_of
 from primetime.inventory.records.contents import KEY, SHOW
 from primetime.topology import Topology
 from primetime.topology.guarded_keys import GUARDED
+from primetime.topology.shows import schedule
 from primetime.topology.shows.declared_shows import Show
 
 NAME, FORMAT = "guards", 1
@@ -48,9 +49,10 @@ class GuardRecord:
     knows_keys: bool = True  # otherwise only the hosts' authorized_keys have the complete lists
     origins: Mapping[str, Origin] = field(default_factory=dict)  # by the names of `values` and of their parts
     text: str = ""  # the guarded keys as YAML
-    # Only `update` changes these two. None in a record of 0.11.0 or older, which has them in records of their own.
+    # Only `update` changes these three. The first two are None up to 0.11.0, which has records of their own.
     checkout: Mapping[str, Any] | None = field(default=None, compare=False)  # the commit, and all other origins
     app_source: str | None = field(default=None, compare=False)  # the origins of the deployed app
+    extensions: Mapping[str, datetime] = field(default_factory=dict, compare=False)  # broadcast → its new end
 
     @classmethod
     def blank(cls, topology: Topology, is_demo: bool = False) -> GuardRecord:
@@ -125,7 +127,7 @@ class GuardRecord:
         return replace(
             topology,
             shows=self.shows,
-            timed=self.timed,
+            timed=schedule.extend(self.timed, self.extensions),
             keep_shows=self.keep_shows,
             keep_days=self.keep_days,
             settings={**settings, **self.backup},
@@ -149,9 +151,11 @@ def read(topology: Topology, state: ClusterState | None = None) -> GuardRecord |
 
 
 def write(state: ClusterState, record: GuardRecord) -> None:
-    """Store the record with a cluster that exists. The applied checkout and app stay as they are."""
+    """Store the record with a cluster that exists. The applied checkout, the app and the extensions stay."""
     stored = _read_unless_damaged(state)
-    _store(state, replace(record, checkout=stored.checkout, app_source=stored.app_source) if stored else record)
+    if stored:
+        record = replace(record, checkout=stored.checkout, app_source=stored.app_source, extensions=stored.extensions)
+    _store(state, record)
 
 
 def update(topology: Topology, first: GuardRecord, **values: Any) -> None:
@@ -168,7 +172,10 @@ def _read_unless_damaged(state: ClusterState) -> GuardRecord | None:
 
 
 def _store(state: ClusterState, record: GuardRecord) -> None:
-    state.write(NAME, json.dumps({"format": FORMAT, **asdict(record)}, default=datetime.isoformat))
+    data = asdict(record)
+    for show in data["timed"]:
+        del show["extended"]
+    state.write(NAME, json.dumps({"format": FORMAT, **data}, default=datetime.isoformat))
 
 
 def as_applied(topology: Topology) -> Topology:
@@ -204,4 +211,5 @@ def _decode(data: dict[str, Any], name: str) -> GuardRecord:
         data = data | {"protect_shows": True}
         origins.pop("protect_shows", None)
     decoded = {"shows": tuple(data["shows"]), "timed": tuple(timed), "origins": origins}
+    decoded["extensions"] = {show: datetime.fromisoformat(end) for show, end in data.get("extensions", {}).items()}
     return from_known_keys(GuardRecord, {"knows_keys": not data["has_operators"]} | data | decoded)

@@ -20,7 +20,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.protection import deletion_refusal
-from primetime.inventory.records import guard_record
+from primetime.inventory.records import extensions, guard_record
 from primetime.machines.maintenance import leaving_members
 from primetime.machines.maintenance.lost_data import ACTION
 from primetime.machines.plan_warnings import plan_warnings
@@ -52,6 +52,7 @@ from primetime.providers.ec2.scaling import (
     launch_times,
     orphaned_spools,
     reservations,
+    show_extension,
     size_status,
 )
 from primetime.rolespec.dependencies import WAY_TO_STORE
@@ -347,7 +348,7 @@ class Ec2Provider(Provider):
     def status(self, on_located: Callable[[Inventory], None]) -> Status:
         """Also has spools of terminated instances, and hosts that are starting or failed to start."""
         services = self.services
-        topology = self.topology
+        topology = extensions.with_recorded_sizes(self.topology)
         lines = []
         parked = parking.status(services, topology)
         if parked:
@@ -398,6 +399,9 @@ class Ec2Provider(Provider):
 
     def frozen_groups(self) -> list[str]:
         return change_freeze.frozen_groups(self.services, self.topology)
+
+    def keep_members(self, extended: Topology, old_end: datetime, new_end: datetime) -> list[str]:
+        return show_extension.keep_members(self.services, extended, old_end, new_end)
 
     def replaces_members(self, group: str | None) -> bool:
         return group in (None, *(scaling.name for scaling in self.topology.scaling_groups))

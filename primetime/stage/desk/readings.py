@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import redis
 
@@ -15,10 +15,12 @@ from primetime.core.masking import masked
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
+from primetime.inventory.records import extensions
 from primetime.shows.polls import cluster_stores, live_counts
 from primetime.shows.polls.stores import REDIS, Stores
 from primetime.storage.polls.records import Poll, parse_polls
 from primetime.topology import as_running, read_file
+from primetime.topology.shows import schedule
 from primetime.workflows.status import Overview, read_overview
 
 HOSTS_S = 5.0  # less than host_knowledge.VALID_S, so that an order usually finds the hosts' answers
@@ -71,6 +73,7 @@ class Readings:
         self.inventory = inventory
         self.topology = inventory.topology
         self.show = show
+        self._ends = {name: end for timed in self.topology.timed for name, end in timed.extended}
         self.hosts = Reading(self._find_hosts)
         self.polls = Reading(self._read_polls, POLLS_VALID_S)
         self.votes: Reading[Overview] = Reading(lambda: read_overview(self.inventory), VOTES_VALID_S)
@@ -118,13 +121,17 @@ class Readings:
 
     def _follow_file(self) -> None:
         """Take over a new poll or a later end, as `poll` would. A broken file must not stop a show."""
+        topology = self.topology
         try:
-            topology = as_running(read_file(self.topology.given))
-            if topology != self.topology:
-                self._cluster.require(topology)
-                self.topology = topology
+            declared = as_running(read_file(topology.given))
+            if declared != topology:
+                self._cluster.require(declared)
+                topology = declared
         except Exception as error:
             notices.send(f"warning: the desk keeps the topology as it was: {error_text.describe(error)}")
+        with suppress(PrimetimeError):  # the links then keep the ends that were read last
+            self._ends = extensions.read(topology)
+        self.topology = replace(topology, timed=schedule.extend(topology.timed, self._ends))
 
     def _find_hosts(self) -> None:
         self.inventory = live(self.topology)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import date, datetime
 from typing import Any
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
@@ -69,6 +69,8 @@ class Show:
     skip: tuple[str, ...] = ()  # local dates without a broadcast, as YYYY-MM-DD
     weekdays: tuple[int, ...] = ()  # limits a daily series; Monday is 0
     last_date: str = ""  # of a series, in the form of `skip`
+    # (broadcast, its end) from `show extend`; no file has them, so they make no other show
+    extended: tuple[tuple[str, datetime], ...] = field(default=(), compare=False, repr=False)
 
     def repeats_within(self, days: int) -> int:
         """The most broadcasts of a series that can follow one within so many days."""

@@ -7,13 +7,14 @@ longest possible overrun has ended.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from primetime.core.recurrence import broadcast_name, instants
 from primetime.topology.shows.declared_shows import Show
 
 YEAR = timedelta(days=366)  # a series may skip dates, but not for longer
+LONGEST_EXTENSION = timedelta(hours=12)  # of a broadcast by `show extend`
 WAKE_BEFORE = timedelta(hours=48)  # the lead of a show, so that a nightly check of a parked cluster has two chances
 
 
@@ -57,7 +58,18 @@ def _series(show: Show, until: datetime) -> Iterator[Broadcast]:
         ends = begins + timedelta(seconds=show.lasts_s)
         name = broadcast_name(show.name, clock, show.repeat_days)
         since = begins - timedelta(seconds=show.lead_s)
-        yield Broadcast(name, since, begins, ends, ends + timedelta(seconds=show.overrun_s), show)
+        declared_end = ends + timedelta(seconds=show.overrun_s)
+        yield Broadcast(name, since, begins, ends, extended_end(show, name, declared_end), show)
+
+
+def extended_end(show: Show, broadcast: str, declared: datetime) -> datetime:
+    """The later one of both ends, so that a show that is then made longer in its file is not extended on top."""
+    return max(declared, dict(show.extended).get(broadcast, declared))
+
+
+def extend(shows: Iterable[Show], ends: Mapping[str, datetime]) -> tuple[Show, ...]:
+    """The shows with the `ends` of single broadcasts, which are given by their names."""
+    return tuple(replace(show, extended=tuple(ends.items())) for show in shows)
 
 
 def next_broadcasts(shows: Iterable[Show], now: datetime) -> list[Broadcast]:

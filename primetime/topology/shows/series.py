@@ -18,7 +18,7 @@ from primetime.core.recurrence import broadcast_name
 from primetime.core.suggestions import suggestion
 from primetime.topology import Topology
 from primetime.topology.shows.declared_shows import Show
-from primetime.topology.shows.schedule import Broadcast, broadcasts
+from primetime.topology.shows.schedule import Broadcast, broadcasts, extended_end
 
 UNDATED = "-undated"  # on a command line, it follows a series' name to mean the events that have no date in their show
 
@@ -145,7 +145,8 @@ def _broadcast_on(show: Show, day: date) -> Broadcast:
     (single,) = broadcasts(
         [replace(show, start=start, repeat_days=None, skip=(), weekdays=(), last_date="")], *_ALL_TIME
     )
-    return replace(single, name=broadcast_name(show.name, start, show.repeat_days), show=show)
+    name = broadcast_name(show.name, start, show.repeat_days)
+    return replace(single, name=name, until=extended_end(show, name, single.until), show=show)
 
 
 def _until_next(topology: Topology, name: str, now: datetime) -> list[Broadcast]:

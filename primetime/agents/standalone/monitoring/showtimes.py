@@ -13,35 +13,35 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from series import broadcast_name, stored_instants
+from series import EXTENSIONS_FILE, next_stored
 from telling import MetricsServer
 
 PREFIX = "primetime_show_"
 READY_BEFORE = timedelta(minutes=15)  # earlier in its lead, the collectors of a show may still be starting
 
 
-def next_one(show: dict[str, Any], now: datetime) -> tuple[str, datetime] | None:
-    """Return (name, start) of the first broadcast that is not over, or None if there are no more."""
-    for clock, begins in stored_instants(show):
-        if begins + timedelta(seconds=show["lasts_s"]) > now:
-            return broadcast_name(show["name"], clock, show["repeat_days"]), begins
-    return None
+def read_extensions() -> dict[str, float]:
+    try:
+        return dict(json.loads(Path(EXTENSIONS_FILE).read_text()))
+    except (OSError, ValueError):
+        return {}
 
 
-def is_on(show: dict[str, Any], at: datetime) -> bool:
+def is_on(show: dict[str, Any], ends_s: dict[str, float], at: datetime) -> bool:
     """Whether a show needs ready collectors at an instant."""
-    following = next_one(show, at)
+    following = next_stored(show, ends_s, at)
     return following is not None and following[1] - READY_BEFORE <= at
 
 
 def rendered(declared: dict[str, Any], now: datetime) -> str:
     """Return the text that Prometheus scrapes."""
     shows, lines = declared["shows"], []
+    ends_s = read_extensions()
     for show in shows:
-        if following := next_one(show, now):
+        if following := next_stored(show, ends_s, now):
             name, begins = following
             at = max(now, begins - READY_BEFORE)
-            together = [other for other in shows if other is show or is_on(other, at)]
+            together = [other for other in shows if other is show or is_on(other, ends_s, at)]
             needed = math.ceil(sum(other.get("share", other["collectors"]) for other in together))
             needed = min(needed, show.get("fixed_collectors") or needed)
             lines.append(f'{PREFIX}begins_timestamp_seconds{{show="{name}"}} {begins.timestamp():.0f}\n')

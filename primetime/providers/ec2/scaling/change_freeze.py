@@ -6,7 +6,7 @@ takes the desired size out of the actions instead. It changes those at AWS, beca
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -39,6 +39,7 @@ from primetime.topology.ec2 import names as ec2_names
 from primetime.topology.ec2 import schedule as ec2_schedule
 from primetime.topology.ec2.cluster import Cloud
 from primetime.topology.ec2.schedule import TOLERANCE
+from primetime.topology.shows.declared_shows import Show
 
 
 def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
@@ -62,15 +63,20 @@ def freeze(services: Aws, topology: Topology, frozen: bool) -> list[str]:
 
 
 def _applied_calendar(services: Aws, topology: Topology) -> Cloud:
-    """The recorded shows, or else the file's. The file's `min` does not count."""
-    cloud = cloud_of(topology)
+    """The recorded shows, or else the file's."""
     with suppress(PrimetimeError):
-        record = guard_record.read(topology, BucketState(topology, services))
-        if record:
-            shows = {show.name: show for show in record.timed}  # a failed `up` adds a show's new times after its old
-            arrivals = {name: cloud.arrivals.by_show.get(name, 0) for name in shows}
-            cloud = replace(cloud, shows=tuple(shows.values()), arrivals=replace(cloud.arrivals, by_show=arrivals))
-    return replace(cloud, groups=tuple(replace(group, least=0) for group in topology.scaling_groups))
+        if record := guard_record.read(topology, BucketState(topology, services)):
+            return with_shows(topology, record.imposed_on(topology).timed)
+    return with_shows(topology, cloud_of(topology).shows)
+
+
+def with_shows(topology: Topology, timed: Iterable[Show]) -> Cloud:
+    """The file's groups with these shows. The file's `min` does not count."""
+    cloud = cloud_of(topology)
+    shows = {show.name: show for show in timed}  # a failed `up` adds a show's new times after its old
+    arrivals = replace(cloud.arrivals, by_show={name: cloud.arrivals.by_show.get(name, 0) for name in shows})
+    groups = tuple(replace(group, least=0) for group in topology.scaling_groups)
+    return replace(cloud, shows=tuple(shows.values()), arrivals=arrivals, groups=groups)
 
 
 def _calendar_size(cloud: Cloud, group: AutoScaleGroup) -> int | None:
@@ -83,7 +89,7 @@ def _calendar_size(cloud: Cloud, group: AutoScaleGroup) -> int | None:
 
 def _begin(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int | None) -> None:
     now = datetime.now(UTC)
-    actions = _list_actions(scaling, group)
+    actions = list_actions(scaling, group)
     if not is_held(group.tags):
         if calendar_size is not None:
             record_scaled(scaling, group, scaled_tag(size_by_hand(group, calendar_size, now), actions, now))
@@ -103,7 +109,7 @@ def _begin(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int
 
 def _end(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int | None, has_guards: bool) -> None:
     """The minimum has followed the calendar meanwhile. On air, all members stay, and the guards take over."""
-    _rewrite(scaling, group, _list_actions(scaling, group), release)
+    _rewrite(scaling, group, list_actions(scaling, group), release)
     if is_held(group.tags) and calendar_size is not None:
         group = read_group(scaling, group.name)
         least = max(group.min_size, min(calendar_size, group.desired))
@@ -116,7 +122,7 @@ def _end(scaling: AutoScalingDriver, group: AutoScaleGroup, calendar_size: int |
         scaling.ex_resume(group.name, RESUMED)
 
 
-def _list_actions(scaling: AutoScalingDriver, group: AutoScaleGroup) -> list[ScheduledAction]:
+def list_actions(scaling: AutoScalingDriver, group: AutoScaleGroup) -> list[ScheduledAction]:
     """The actions that can still run, the next one first."""
     now = datetime.now(UTC)
     actions = sorted(scaling.ex_list_scheduled_actions(group.name).values(), key=lambda action: action.start or now)
