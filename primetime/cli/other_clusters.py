@@ -2,10 +2,12 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 
 from primetime.cli import habits
 from primetime.core import notices, program
+from primetime.core.confirmation import ACCEPT
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO, project
 from primetime.inventory.providers import remembered
@@ -43,12 +45,18 @@ def announce(default: Topology, action: str, policy: Policy, words: Sequence[str
 def _harmless(words: Sequence[str], policy: Policy, has_consent: bool) -> list[str]:
     """A guess must delete nothing, and the consent was for another cluster. Words after `--` are not primetime's."""
     end = words.index("--") if "--" in words else len(words)
-    own = list(words[:end])
+    own = _without_answers(words[:end])
     if policy.effect is Effect.DESTROYS and "--dry-run" not in own:
         own.append("--dry-run")
     elif has_consent:
         own = [word for word in own if word != "--yes" and not habits.meaning("", word, ["--yes"])]
     return [*own, *words[end:]]
+
+
+def _without_answers(words: Sequence[str]) -> list[str]:
+    """The words without `--accept` and its values."""
+    pairs = pairwise(["", *words])
+    return [word for before, word in pairs if ACCEPT not in (before, word.partition("=")[0])]
 
 
 def _shortest_name(file: str) -> str:
