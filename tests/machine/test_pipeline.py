@@ -1,6 +1,7 @@
 """The pipelines of `init --ci` in a new project, with the wheel that their own step installs.
 
-Their shell steps run as written. No CI system is used, so conditions, approvals and artifacts are not tested.
+The steps that do a job's work run as written, and test_pipeline_in_container.py runs those that prepare its machine.
+No CI system is used, so conditions, approvals and artifacts are not tested.
 """
 
 import json
@@ -78,9 +79,7 @@ def test_a_changed_role_is_picked_and_passes_all_steps(project: Project, tmp_pat
 
 def test_a_role_that_is_not_idempotent_fails_with_3(project: Project) -> None:
     add_operation(project, 'name="Stamp", commands=["date >/run/stamp"]')
-    done = project.shell(
-        project.steps("gitlab", "validate").replace("ci/run container", ""), 3, CI_MERGE_REQUEST_DIFF_BASE_SHA="main"
-    )
+    done = project.shell(project.steps("github", "validate"), 3, BASE="main")
     assert f"failed: {ROLE} on bookworm: idempotence: {ROLE}-1: changed again: Tally | Stamp" in done.stdout
 
 

@@ -111,8 +111,8 @@ def test_a_branch_is_compared_with_the_main_branch_that_exists(project):
 @pytest.mark.parametrize("system", ["gitlab", "jenkins"])
 def test_the_main_branch_validates_all_owned_roles_whatever_was_built_before(project, system):
     add_pipeline(project, system)
-    steps = project.steps(system, "validate").replace("ci/run container", "")
-    done = project.shell(steps, CI_COMMIT_BEFORE_SHA="a", GIT_PREVIOUS_COMMIT="a", TARGET_BRANCH="")
+    [step] = [step for step in project.steps(system, "validate").splitlines() if "ci/run validate" in step]
+    done = project.shell(step, CI_COMMIT_BEFORE_SHA="a", GIT_PREVIOUS_COMMIT="a", TARGET_BRANCH="")
     assert done.stdout.splitlines()[-1] == "validate --on trixie --owned --junit ci/out/validate.xml"
 
 
