@@ -137,10 +137,10 @@ def test_the_instance_ends_itself_as_extended_and_a_failed_start_leaves_nothing_
     wait_for(lambda: not presenter.aws.hosts, "the instance is terminated", CLUSTER_S)  # no scheduled action runs
     wait_for(lambda: presenter.listed()[0]["state"] == "ended", "its group has noticed", CLUSTER_S)
 
-    presenter.aws.put_in[IMAGE] = "rm /etc/apt/sources.list /etc/apt/sources.list.d/* || true"
+    presenter.aws.put_in[IMAGE] = "touch /root/.local"  # so that it cannot install Python
     words = ["demo", "--provider", "ec2", "--subnet", presenter.subnet]
     done = presenter.attempt(str(REPO / "bin" / "primetime"), *words)
-    assert (done.returncode, "the Python environment could not be made" in done.stderr) == (1, True), done.stderr
+    assert (done.returncode, "python cannot be written to" in done.stderr) == (1, True), done.stderr
     assert presenter.listed() == []
     assert presenter.aws.client("ec2").describe_launch_templates()["LaunchTemplates"] == []
     wait_for(lambda: not presenter.aws.hosts, "no instance runs", CLUSTER_S)

@@ -27,7 +27,7 @@ def podman():
 def documented_options(is_privileged, port):
     """The words after `docker run`, with a free port, this machine's cache, and no terminal.
 
-    The cache's Python environments are hidden, because they belong to this machine's Python.
+    The cache's Python environments are hidden, so that this is a first start.
     """
     lines = [line for block in blocks(REPO / "docs" / "start/demo.md") for line in block.commands]
     line = next(line for line in lines if line.startswith("docker run") and ("--privileged" in line) == is_privileged)

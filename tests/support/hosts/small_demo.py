@@ -36,11 +36,13 @@ VERSION = (REPO / ".python-version").read_text().strip()
 PREFIX = f"{CACHE}/python/{VERSION}"
 PYTHON = f"{PREFIX}/bin/python{VERSION}"
 # The environment that bin/primetime would make, from the Python and the packages in the tar.
+# That Python stays in the cache, which some tests move into a container.
 MAKE_ENVIRONMENT = f"""
 name=$({{ {PYTHON} -V && cat {CACHE}/run.lock; }} | sha256sum | cut -c1-12)
 {PYTHON} -m venv {CACHE}/venv/$name
 site=$(echo {CACHE}/venv/$name/lib/python3*/site-packages)
 cp -a {CACHE}/site/. $site && rm -r {CACHE}/site && touch {CACHE}/venv/$name/ready {PREFIX}/ready
+mkdir -p /root/.local/share/primetime && ln -sfn {CACHE}/python /root/.local/share/primetime/python
 """
 COMPILE = f"PYTHONPYCACHEPREFIX={CACHE}/pycache {PYTHON} -m compileall -qq -j0 $site {PREFIX}/lib/python3.* || true"
 # Like a phone, it sends again after a 503, which a collector answers when its disk is slow.

@@ -79,12 +79,13 @@ def test_a_chosen_python_that_is_too_old_is_refused(tmp_path: Path) -> None:
     assert (done.returncode, "PRIMETIME_PYTHON names Python 3.13.5" in done.stderr) == (1, True), done.stderr
 
 
-def test_an_environment_whose_python_is_gone_is_made_again(tmp_path: Path) -> None:
+def test_an_environment_whose_python_is_not_here_is_left_alone_and_another_is_made(tmp_path: Path) -> None:
     launch(tmp_path, {"system": "3.14.8"}, UBUNTU)
     [link] = tmp_path.glob(".cache/primetime/venv/*/bin/python")
     link.unlink()
     link.symlink_to(tmp_path / "deleted")
     assert launch(tmp_path, {}, UBUNTU).stdout == "runs with 3.14.8\n"
+    assert link.is_symlink()
 
 
 @pytest.mark.parametrize(
