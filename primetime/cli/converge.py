@@ -79,6 +79,10 @@ def _print_leftovers(console: Console, topology: Topology, converged: Converged)
         console.print_wrapped(line)
     if converged.undeclared:
         console.print(changes.undeclared_sentence(topology, converged.undeclared))
+    for each in converged.report.open_access:
+        command = topology.command("ssh", each["node"], "--", *each["command"])
+        console.print_error(f"primetime: {each['node']}: {each['what']} still gives access: {each['reason']}")
+        console.print_error(f"declare it in every converge, or end it with {command}")
 
 
 def _print_warnings(console: Console, topology: Topology, new_notes: Sequence[str]) -> None:
@@ -125,6 +129,8 @@ def _as_json(topology: Topology, converged: Converged, *, dry: bool) -> dict[str
     result["left"] = list(report.left)
     if report.kept:
         result["kept"] = list(report.kept)
+    if report.open_access:
+        result["open_access"] = list(report.open_access)
     if report.stays:
         result["stays"] = list(report.stays)
     result["not_tried"] = [vars(left_out) for left_out in report.not_tried]

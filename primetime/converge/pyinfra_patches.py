@@ -29,6 +29,7 @@ from pyinfra.operations import crontab, files, server, systemd
 
 from primetime.converge import masked_secrets, restart, shared_work
 from primetime.converge.crontab import crontab as corrected_crontab
+from primetime.converge.project_code import asking
 from primetime.core import bind_mount
 from primetime.core.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
@@ -58,6 +59,7 @@ REPLACED: tuple[tuple[Any, str], ...] = (
     (systemd, "handle_service_control"),
     (crontab, "crontab"),
     (server, "crontab"),
+    (OperationMeta, "will_change"),
 )
 # Functions that read `state.cwd` → their variable with the path to read. Others call it `src`. `files.get` writes.
 _PATH_VARIABLES = {
@@ -77,7 +79,7 @@ def install() -> None:
     if _installed:
         return
     _installed = True
-    _replace(facts, "_get_fact", _reading(shared_work.sharing_commands(facts._get_fact)))
+    _replace(facts, "_get_fact", asking.reading(shared_work.sharing_commands(facts._get_fact)))
     # pyinfra reads unused source lines around each frame, for every operation, which is a fifth of a dry run
     _replace(util, "stack", lambda: [(frame,) for frame in _frames(sys._getframe(1))])
     _replace(util, "getframeinfo", lambda frame: _FrameInfo(frame.f_code.co_filename, frame.f_lineno))
@@ -95,6 +97,7 @@ def install() -> None:
     # the same few patterns of commands are split into words for each fact, which takes 56 of the 65 µs for a file's
     _replace(command, "shlex", SimpleNamespace(**vars(shlex) | {"split": functools.cache(shlex.split)}))
     _replace(files, "_raise_or_remove_invalid_path", _explaining_links(files._raise_or_remove_invalid_path))
+    _replace(OperationMeta, "will_change", asking.noting_answer(vars(OperationMeta)["will_change"].fget))
     _replace(files, "get_path_permissions_mode", _copied_mode)
     _replace(systemd, "handle_service_control", _restarting_while_it_starts(systemd.handle_service_control))
     # pyinfra takes a job's command for a pattern of sed, so it edits other jobs, or none, and reports a change:
@@ -264,26 +267,6 @@ def merge_data(host: Host, variables: Collection[str] = ()) -> dict[str, Any]:
 def _replace(module: Any, name: str, replacement: object) -> None:
     assert (module, name) in REPLACED, f"add {name} to REPLACED, which a test checks"
     setattr(module, name, replacement)
-
-
-def _reading(get_fact: Callable[..., Any]) -> Callable[..., Any]:
-    """Mark commands that read facts for the host's connector, since pyinfra does not distinguish them."""
-
-    def reading(state: State, host: Host, *args: Any, **kwargs: Any) -> Any:
-        connector: Any = host.connector
-        before = getattr(connector, "reading", False)
-        connector.reading = True
-        try:
-            answer = get_fact(state, host, *args, **kwargs)
-        finally:
-            connector.reading = before
-        if getattr(state, "is_plain", False):
-            modules = (str(frame.f_globals.get("__name__")) for frame in _frames(sys._getframe(1)))
-            asker = next((name for name in modules if not name.startswith("pyinfra.")), "")
-            state.note_fact(host, answer, asker)  # type: ignore[attr-defined]
-        return answer
-
-    return reading
 
 
 class _PredictedCommands(list[str]):

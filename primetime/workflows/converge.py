@@ -43,7 +43,7 @@ class Converged:
 
     @property
     def exit_code(self) -> int:
-        """1 if an operation has failed or a service is down, 3 if a host or an edit is left out, and otherwise 0."""
+        """1 after a failure, 3 if a host or an edit is left out or withdrawn access still works, and otherwise 0."""
         return _exit_code(self.report) or (3 if self.dropped_edits else 0)
 
 
@@ -185,7 +185,7 @@ def _list_new_notes(topology: Topology) -> tuple[str, ...]:
 def _exit_code(report: ConvergeReport) -> int:
     if report.errors:
         return 1
-    return 3 if report.down else 0
+    return 3 if report.down or report.open_access else 0
 
 
 def _announce_open_steps(topology: Topology, report: ConvergeReport) -> None:

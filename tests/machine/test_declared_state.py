@@ -12,6 +12,7 @@ from contextlib import contextmanager
 import pytest
 
 from primetime.core.paths import REPO
+from tests.support import idioms
 from tests.support.projects import Project
 
 pytestmark = pytest.mark.release
@@ -26,7 +27,7 @@ image: bookworm
 shows: [quiz]
 partial: true
 groups:
-  box: {{roles: [shop], count: 1, memory_mb: 192}}
+  box: {{roles: [kiosk, shop], count: 1, memory_mb: 192}}
 """
 PUT_BACK = "Its last working files were put back, and it runs on them."
 PROGRAM = """\
@@ -111,6 +112,11 @@ done
 ls systemd/system/multi-user.target.wants | grep shop
 crontab -l | grep . | paste - - | sort
 sort cron.allow ~ada/.ssh/authorized_keys
+find /etc/kiosk* /opt/kiosk /opt/pages /usr/bin/kiosk* /usr/local/bin/kiosk* /etc/cron.d/kiosk* \
+    /etc/systemd/system/kiosk* /usr/lib/systemd/system/kiosk* ! -type d -printf '%p %m %l\n' 2>/dev/null | sort |
+    while read -r path rest; do echo "$path $rest"; sort "$path" 2>/dev/null; done
+for unit in kiosk kiosk-job.timer; do systemctl show -p Id,ActiveState,UnitFileState,NeedDaemonReload $unit; done
+cat /run/kiosk.loaded ~bo/.ssh/authorized_keys 2>/dev/null | grep . | sort
 ls /var/lib/primetime-kept 2>/dev/null || true
 """
 
@@ -121,6 +127,8 @@ def converged(tmp_path_factory):
     project.write("primetime.toml", f'topology = "{NAME}"')
     project.write("roles/shop/deploy.py", ROLE)
     project.write("roles/shop/shop", PROGRAM)
+    for name, text in idioms.SOURCES.items():
+        project.write(f"roles/kiosk/{name}", text)
     for name in (NAME, TWIN):
         project.write(f"inventories/{name}.yml", TOPOLOGY.format(name=name))
     try:
@@ -141,7 +149,8 @@ def project(converged):
     project.shell("primetime converge")
 
 
-def declare(project, **changes):
+def declare(project, kiosk=(), **changes):
+    project.write("roles/kiosk/deploy.py", "\n".join([idioms.HEAD, *kiosk]))
     project.write("wanted.json", json.dumps(USUAL | changes))
 
 
@@ -232,6 +241,38 @@ def test_a_file_that_is_declared_only_while_it_is_missing_stays(project):
     assert on(project, "cat /etc/shop.key") == "generated once"
 
 
+def with_site(name, text, handler=idioms.RELOAD):
+    return [
+        *idioms.service("/etc"),
+        f"changes = [write('/etc/kiosk/available/{name}', {text!r})]",
+        f"changes += [files.link('/etc/kiosk/enabled/{name}', target='../available/{name}')]",
+        handler,
+    ]
+
+
+@pytest.mark.parametrize("handler", [idioms.RELOAD, "systemd.service('kiosk', restarted=changes[0].changed)"])
+def test_a_renamed_file_goes_in_the_trial_of_its_successor_and_comes_back_with_it(project, handler):
+    look = "cd /etc/kiosk; find . ! -type d -printf '%p %l\\n' | sort; cat /run/kiosk.loaded; systemctl is-active kiosk"
+    converge(project, kiosk=with_site("news", "site", handler))
+    converge(project, kiosk=with_site("news", "site", handler))
+    before = on(project, look)
+    assert PUT_BACK in converge(project, 1, kiosk=with_site("10-news", "site\nbroken", handler))
+    assert on(project, look) == before
+    converge(project, kiosk=with_site("10-news", "site", handler))
+    assert on(project, look) == before.replace("news", "10-news")
+    assert list_pending(project) == []
+
+
+def test_a_converge_exits_with_3_until_a_withdrawn_key_is_gone_and_its_advice_ends_that(project, keys):
+    converge(project, keys=keys[:2])
+    on(project, "sed -i '2s/^/no-pty /' ~ada/.ssh/authorized_keys")
+    assert "still gives access" in converge(project, 3, keys=keys[:1])
+    advice = converge(project, 3, keys=keys[:1]).partition("end it with ")[2].splitlines()[0]
+    project.shell(advice)
+    converge(project, keys=keys[:1])
+    assert on(project, "cat ~ada/.ssh/authorized_keys") == keys[0]
+
+
 def test_the_host_undoes_rules_of_the_firewall_that_cut_the_connection(project):
     template = "templates/base/firewall.nft.j2"
     dropping = "chain cut { type filter hook input priority -5; tcp dport 22 drop; }"
@@ -259,6 +300,7 @@ def draw(generator, keys):
 
     commands = ["/bin/echo", "/bin/echo --all", "rm -f /var/tmp/shop/*.gz", r"date +\%F | grep '[0-9]'"]
     return {
+        "kiosk": idioms.draw(generator, idioms.ON_A_HOST),
         "conf": f"greeting = {generator.choice(['hello', 'evening'])}",
         "parts": {name: str(generator.randrange(2)) for name in some("abc")},
         "colour": generator.choice(["", "red", "blue"]),

@@ -251,6 +251,7 @@ def _report_of(result: dict[str, Any], refused: list[HostRefusal]) -> ConvergeRe
         down=tuple(result["down"]),
         left=tuple(result["left"]),
         stays=tuple(result["stays"]),
+        open_access=tuple(result["open_access"]),
         kept=tuple(result["kept"]),
         always_runs=tuple((host, operation) for host, operation in result["always_runs"]),
         services=tuple((host, service) for host, service in result["services"]),

@@ -135,6 +135,7 @@ class Run:
             "refused": removals.refused,
             "left": removals.remaining_data(),
             "stays": removals.lasting_effects(),
+            "open_access": removals.open_access(),
             "kept": removals.spared_paths(),
             "not_tried": [vars(left_out) for left_out in self.dependants.not_tried],
         }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, chdir, contextmanager
 from functools import partial
@@ -26,6 +27,7 @@ from primetime.converge.engine.report import RoleError
 from primetime.converge.engine.working_folder import base_of
 from primetime.converge.facts.fast_ssh import FastSSH
 from primetime.converge.project_code.mistakes import calling_lines
+from primetime.converge.project_code.questions import Call, Question, calling_stack
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import project
 
@@ -58,7 +60,8 @@ class ProjectState(OrderedState):
         self.before_command: list[Callable[[Host, PyinfraCommand], None]] = []
         self.after_adding: list[Callable[[Host, str], None]] = []  # for each operation of the project
         self.owing = set[tuple[Host, str]]()  # the roles that make up for an interrupted converge
-        self.answers: dict[tuple[Host, str], list[str]] = {}  # the facts that each role has read while it was loaded
+        self.questions: dict[tuple[Host, str], list[Question]] = {}  # of each role, while it was loaded
+        self.stacks = defaultdict[Host, dict[str, tuple[Call, ...]]](dict)  # of the project's operations
         self._cwd: str | None = None
         self._loading = threading.local()  # with gevent, of each greenlet
         super().__init__(**options)
@@ -108,21 +111,30 @@ class ProjectState(OrderedState):
     def set_op_data_for_host(self, host: Host, op_hash: str, op_data: StateOperationHostData) -> None:
         super().set_op_data_for_host(host, op_hash, op_data)
         itself = self.inventory.get_host(host.name)  # pyinfra passes one proxy for all hosts
-        op_data.command_generator = partial(self._announce, op_data.command_generator, itself)
+        op_data.command_generator = partial(self.announce, op_data.command_generator, itself)
         if not self.is_plain:
             return
         lines = calling_lines()
         self.declared_at[op_hash] = lines[-1] if lines else ""
+        self.stacks[itself][op_hash] = calling_stack()
         masked_secrets.refuse_in_arguments(pyinfra_patches.full_name(op_data), pyinfra_patches.call_of(op_data)[1])
         for notify in self.after_adding:
             notify(itself, op_hash)
 
-    def note_fact(self, host: Host, answer: object, asker: str) -> None:
-        """Keep the answer that a module of the project gets outside of any operation."""
-        if self.is_plain and not (self.project_order or host.current_op_hash or asker.startswith("primetime.")):
+    def note_answer(self, host: Host, subject: str, answer: object, is_fact: bool = True) -> None:
+        """Keep the answer that the project's code gets outside of any operation."""
+        if self.is_plain and not (self.project_order or host.current_op_hash):
             itself = self.inventory.get_host(host.name)
             group = self.origins.of_caller(itself, is_of_project=True).group
-            self.answers.setdefault((itself, group), []).append(pformat(answer))
+            question = Question(subject, pformat(answer), calling_stack(), is_fact)
+            self.questions.setdefault((itself, group), []).append(question)
+
+    def note_prediction(self, host: Host, op_hash: str, will_change: bool) -> None:
+        """The same for `will_change`. The subject is the same in the next converge, unlike the operation's hash."""
+        if data := self.ops[host].get(op_hash):
+            function, arguments = pyinfra_patches.call_of(data)
+            names = [data.global_arguments.get("name"), *map(arguments.get, ("dest", "path", "service", "user"))]
+            self.note_answer(host, " ".join(map(str, (function, *names))), will_change, is_fact=False)
 
     def fail_role(self, host: Host, role: str, error: PrimetimeError) -> None:
         """Raise an error of the project's code, or note it. `role` is empty for code outside of roles."""
@@ -134,7 +146,8 @@ class ProjectState(OrderedState):
         """The file or folder on this machine that a project's operation means by a path."""
         return base_of(path, self.folders.get(self.op_meta[op_hash].op_order[0])) / path
 
-    def _announce(self, commands: Commands, host: Host) -> Iterator[PyinfraCommand]:
+    def announce(self, commands: Commands, host: Host) -> Iterator[PyinfraCommand]:
+        """Yield the commands, each after the calls of `before_command`."""
         for command in commands():
             masked_secrets.refuse_in_command(command)
             if self.is_plain and isinstance(command, FileUploadCommand):

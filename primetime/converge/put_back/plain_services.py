@@ -47,11 +47,16 @@ def _cover(host: Host, op_hash: str, unit: str, is_restart: bool, is_reload: boo
     watched.try_starts(meta)
     if not (is_restart or is_reload):
         return
-    causes = _list_causes(host, op_hash) if conditions_of(operations[op_hash]) else _list_earlier_files(host, op_hash)
-    written = [operations[cause].operation_meta for cause in dict.fromkeys(causes)]
+    written = [operations[cause].operation_meta for cause in list_causes(host, op_hash)]
     roots = watched.keep_before(*written, by_reload=not is_restart)
     if not is_restart:
         watched.try_reload(meta, "systemctl reload ", roots, loaded="", refusal="")
+
+
+def list_causes(host: Host, op_hash: str) -> list[str]:
+    """The operations whose changes a restart or reload applies."""
+    is_handler = conditions_of(host.state.ops[host][op_hash])
+    return list(dict.fromkeys((_list_causes if is_handler else _list_earlier_files)(host, op_hash)))
 
 
 def _list_causes(host: Host, op_hash: str) -> Iterator[str]:

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from pyinfra.api import QuoteString, StringCommand
 from pyinfra.api.host import Host
+from pyinfra.api.state import State
 
 from primetime.converge import host_programs
 from primetime.converge.removal import items_on_host
-from primetime.converge.removal.items_on_host import Item
+from primetime.converge.removal.item_states import Item
 from primetime.core import deletion
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 
@@ -34,17 +36,36 @@ class DeletionCommand(Removal):
 
 
 class Withdrawal(Removal):
-    """Removes items that are no longer declared. With `stops`, they are the files of units."""
+    """Calls a function of items_on_host.py that removes `items`. With `stops`, they are the files of units.
 
-    def __init__(self, items: Mapping[str, Item], stops: bool) -> None:
-        if stops:
-            actions = {("stop", posixpath.basename(item["place"])) for item in items.values()}
-        else:
-            actions = {(action, service) for item in items.values() for service, action in item["readers"].items()}
-        source = source_of_call(items_on_host, "remove", keys=list(items), stops=stops)
-        effects = [f"systemctl {action} {unit}" for action, unit in sorted(actions)]
-        super().__init__(source, [item["label"] for item in items.values()], effects)
+    `list_arguments` is called when the command runs, because operations before it may declare more.
+    """
+
+    def __init__(
+        self,
+        items: Mapping[str, Item],
+        function: str,
+        list_arguments: Callable[[], dict[str, Any]],
+        effects: Sequence[str] = (),
+        stops: bool = False,
+    ) -> None:
+        super().__init__("", [item["label"] for item in items.values()], effects)
         self.stops = stops
+        self._function = function
+        self._list_arguments = list_arguments
+
+    def execute(self, state: State, host: Host, connector_arguments: Any) -> Any:
+        command = host_programs.silent_call(items_on_host, self._function, **self._list_arguments())
+        return command.execute(state, host, {**connector_arguments, **command.connector_arguments})
+
+
+def list_effects(items: Mapping[str, Item], stops: bool) -> list[str]:
+    """The commands for services that the removal of these items leads to."""
+    if stops:
+        actions = {("stop", posixpath.basename(item["place"])) for item in items.values()}
+    else:
+        actions = {(action, service) for item in items.values() for service, action in item["readers"].items()}
+    return [f"systemctl {action} {unit}" for action, unit in sorted(actions)]
 
 
 def preview(host: Host, paths: Mapping[str, str]) -> deletion.Outcome:

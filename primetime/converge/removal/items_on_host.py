@@ -6,167 +6,148 @@ Its text is sent to the host, so it imports only the standard library of Python 
 from __future__ import annotations
 
 import json
-import os
-import pwd
 import subprocess
-from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
+import sys
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TypedDict
+from typing import TYPE_CHECKING, TypedDict
 
-from primetime.converge import crontab_lines
 from primetime.converge.put_back import kept_files, on_host
+from primetime.converge.removal import access, item_states
 from primetime.health import units
 
+if TYPE_CHECKING:
+    from primetime.converge.removal.item_states import Item, Spared
+
 PATH = "/var/lib/primetime-declared.json"
-REPLACED = "/var/lib/primetime-replaced"
-UNITS = "/etc/systemd/system"
-PACKAGED_UNITS = "/lib/systemd/system"
-# The kinds of items.
-FILE = "file"
-LINE = "line"
-KEY = "key"
-CRON_JOB = "cron"
-EDIT = "edit"  # of a file. It is never undone
-LOGIN = "login"  # an account, which stays too
-# The verdicts on an item that is no longer declared. Any other is the reason for which it stays.
-GOES = "goes"
-STOPS = "stops"  # a unit, which then goes
-IS_GONE = "is gone"
+STOPS = "stops"  # the verdict on a unit that goes
 
 
-class Item(TypedDict):
-    """`place` is a path, or the user of a cron job or login. A key's path may begin with `~USER`.
+class Survey(TypedDict):
+    """`matches` are the operations that would take a line for their own. `command` ends an item's access."""
 
-    `text` is a line, a key or a job's command, and `name` a job's name. `readers` has `restart` or `reload` for each
-    service that reads the file. `proof` is the item as a converge has last left it. `is_own` is None until the host
-    has seen whether the item was there before its role.
-    """
-
-    kind: str
-    place: str
-    text: str
-    name: str
-    label: str
-    group: str
-    premise: str
-    readers: dict[str, str]
-    is_own: bool | None
-    proof: str
-    is_named: bool
+    verdict: str
+    matches: list[str]
+    command: list[str]
 
 
-def begin(declared: Mapping[str, Item]) -> None:
-    """Record the items that a converge is about to make."""
-    _store(_with_declared(declared))
+def begin(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -> None:
+    """Record the items that a converge is about to make. `recorded` are the earlier ones, at their present places."""
+    _store(_with_declared(recorded, declared))
 
 
 def end(
-    declared: Mapping[str, Item], made: Sequence[str], found: Sequence[str], named: Mapping[str, Item], gone: list[str]
-) -> None:
-    """Record the present state of the items that were `made`. Those that were `found` are not a role's own."""
-    items = _with_declared(declared)
-    for key in made:
-        items[key]["proof"] = _observe(items[key])
-    for key in found:
-        items[key]["is_own"] = False
-    items |= {key: {**item, "is_named": True} for key, item in named.items()}
-    _store({key: item for key, item in items.items() if key not in gone})
+    declared: Mapping[str, Item], made: Sequence[str], found: Sequence[str], verdicts: Mapping[str, str], spared: Spared
+) -> dict[str, list[str]]:
+    """Record the present state of the items that were `made`. Those that were `found` are not a role's own.
 
-
-def survey(items: Mapping[str, Item], managed_units: Sequence[str]) -> dict[str, str]:
-    """The verdict on each of these items. This only reads."""
-    verdicts = {}
-    for key, item in items.items():
-        verdict = _judge(item)
-        is_unit = verdict == GOES and _unit_of(item) not in ("", *managed_units)
-        verdicts[key] = STOPS if is_unit and not Path(PACKAGED_UNITS, _unit_of(item)).exists() else verdict
-    return verdicts
-
-
-def remove(keys: Sequence[str], stops: bool) -> None:
-    """Remove the items that are still as a converge has left them. With `stops`, they are units, which stop first.
-
-    A service that reads one of the files restarts or reloads, and gets the file back if that fails.
+    The withdrawn items in `verdicts` stay in the record until they are gone, or another operation has them. Returns the
+    command that ends the access, for each one that still gives some.
     """
-    items = [item for key, item in _load().items() if key in keys and _judge(item) == GOES]
-    readers = {} if stops else _list_readers(items)
-    for service in readers:
-        on_host.save(service, _paths_read_by(service, items), "", {})
-    for item in sorted(items, key=lambda item: item["place"].endswith(".service")):  # a timer would start it again
-        if stops:
-            _stop(_unit_of(item))
-        _remove(item)
-    if any("/systemd/" in item["place"] for item in items):
-        _run("systemctl", "daemon-reload")
-    for service, action in readers.items():
-        command = f"systemctl {action} {service}.service"
-        if action == "reload":
-            on_host.reload(service, command, [], _paths_read_by(service, items), "", "")
-        else:
-            on_host.start(service, command, [])
+    items = _with_declared(_load(), declared)
+    for key in made:
+        items[key]["proof"] = item_states.observe(items[key])
+        items[key]["answers"] = declared[key]["answers"]
+        if items[key]["kind"] == item_states.FILE and item_states.can_grant(items[key]):
+            items[key]["grants"] = sorted(access.list_grants(items[key]["place"], item_states.read_lines(items[key])))
+    for key in found:
+        items[key]["is_own"] = items[key]["is_own"] and not items[key]["proof"]
+    claims = item_states.Claims(spared)
+    commands = {}
+    for key in items.keys() & verdicts:
+        item = items[key]
+        is_removal = verdicts[key] in (item_states.GOES, STOPS)
+        is_settled = verdicts[key] == item_states.IS_GONE or item["kind"] == item_states.GRANT
+        if command := item_states.command_against(item, claims):
+            commands[key] = command
+        elif is_settled or (is_removal and _is_finished(item, claims)):
+            item_states.forget(items.pop(key), claims)
+        elif not is_removal:
+            item["is_named"] = True
+    _store(items)
+    return commands
+
+
+def survey(
+    items: Mapping[str, Item], kept_units: Sequence[str], patterns: Sequence[Sequence[str]], spared: Spared
+) -> dict[str, Survey]:
+    """Judge withdrawn items. `patterns` are the (operation, place, option, pattern) of edits. This only reads."""
+    claims = item_states.Claims(spared)
+    surveys: dict[str, Survey] = {}
+    for key, item in items.items():
+        verdict = item_states.judge(item)
+        if verdict == item_states.IS_GONE and _list_unfinished_readers([item]):
+            verdict = item_states.GOES
+        elif verdict == item_states.GOES and item_states.last_file_of_unit(item) not in ("", *kept_units):
+            verdict = STOPS
+        matches = [name for name, place, *pattern in patterns if place == item["place"] and _matches(item, pattern)]
+        surveys[key] = {"verdict": verdict, "matches": matches, "command": item_states.command_against(item, claims)}
+    return surveys
+
+
+def clear(keys: Sequence[str], place: str) -> None:
+    """Remove items that are in the way of the operation for `place`, and a folder there that they leave empty."""
+    items = _list_removable(keys)
+    if failures := list(_remove(items, ())):
+        sys.exit("\n".join(failures))
+    if any(item["place"].startswith(f"{place}/") for item in items):
+        kept_files.remove_empty_folders(Path(place))
+
+
+def remove(keys: Sequence[str], stopping: Sequence[str], spared: Spared, is_last: bool) -> None:
+    """Remove the items that are still as a converge has left them. Those in `stopping` are units, which stop first.
+
+    A service that reads one of the files gets it back if its next restart or reload fails. The call that `is_last`
+    makes up for those that no operation has made, and it alone reports what cannot be removed.
+    """
+    claims = item_states.Claims(spared)
+    removable = [item for item in _list_removable(keys) if not claims.include(item)]
+    stopping_places = [item["place"] for item in _list(stopping)]
+    failures = list(_remove(removable, stopping_places))
+    if is_last:
+        failures += _apply([item for item in _list(keys) if item["place"] not in stopping_places])
+    if is_last and failures:
+        sys.exit("\n".join(failures))
 
 
 def list_written_files() -> dict[str, tuple[str, str]]:
     """For each file that a project has written, its role and the SHA-256 that a converge has left it with."""
-    files = [item for item in _load().values() if item["kind"] == FILE and item["proof"]]
+    files = [item for item in _load().values() if item["kind"] == item_states.FILE and item["proof"]]
     return {
         item["place"]: (item["group"], item["proof"].partition(" ")[0])
         for item in files
-        if not item["proof"].startswith("link to ")
+        if not item["proof"].startswith(item_states.LINK_TO)
     }
 
 
-def _judge(item: Item) -> str:
-    present = _observe(item)
-    if not present:
-        return IS_GONE
-    if item["kind"] in (EDIT, LOGIN):
-        return "its role no longer declares it, and no converge undoes that"
-    if item["kind"] == FILE and _backup_of(item).exists() and present == item["proof"]:
-        return GOES
-    if not item["is_own"]:
-        return "its role no longer declares it, but it is data, or was there before the role"
-    if not item["proof"]:
-        return "its role no longer declares it, but others may have changed it"
-    if present != item["proof"]:
-        return "its role no longer declares it, but it was changed on the host"
-    if item["kind"] == FILE and units.run("dpkg-query", "--search", item["place"]).endswith(f": {item['place']}\n"):
-        return "its role no longer declares it, but it belongs to a package"
-    return GOES
+def _remove(items: Sequence[Item], stopping: Sequence[str]) -> Iterator[str]:
+    """Yield a message for each item that cannot be removed."""
+    for item in sorted(items, key=lambda item: item["place"].endswith(".service")):  # a timer would start it again
+        try:
+            if item["place"] in stopping:
+                _stop(Path(item["place"]).name)
+            else:
+                for service in item["readers"]:
+                    on_host.save_names(service, [item["place"]], "")
+            item_states.remove(item)
+        except (OSError, subprocess.CalledProcessError) as error:
+            yield f"{item['label']} cannot be removed: {getattr(error, 'strerror', None) or error}"
+    if any("/systemd/" in item["place"] for item in items):
+        units.run("systemctl", "daemon-reload")
 
 
-def _observe(item: Item) -> str:
-    """The item as it is now, or an empty string if the host lacks it."""
-    kind = item["kind"]
-    if kind == LOGIN:
-        return item["place"] if item["place"] in {account.pw_name for account in pwd.getpwall()} else ""
-    if kind == CRON_JOB:
-        job = _find_job(item, _read_crontab(item["place"]))
-        return f"{job.schedule} {job.command}" if job else ""
-    path = _path_of(item)
-    if kind == FILE:
-        return f"link to {path.readlink()}" if path.is_symlink() else kept_files.fingerprint(str(path))
-    lines = _read_lines(path)
-    is_present = any(kind == EDIT or _is_line_of(item, line) for line in lines)
-    return "present" if is_present else ""
-
-
-def _remove(item: Item) -> None:
-    if item["kind"] == CRON_JOB:
-        lines = _read_crontab(item["place"])
-        if job := _find_job(item, lines):
-            text = "".join(f"{line}\n" for line in crontab_lines.without_job(lines, job))
-            subprocess.run(["crontab", "-u", item["place"], "-"], input=os.fsencode(text), check=True)
-    elif item["kind"] != FILE:
-        path = _path_of(item)
-        others = [line for line in _read_lines(path) if not _is_line_of(item, line)]
-        kept_files.replace_content(path.resolve(), b"".join(others))
-    elif _backup_of(item).exists():
-        _run("mv", "-T", str(_backup_of(item)), item["place"])
-        _run("find", REPLACED, "-type", "d", "-empty", "-delete")
-    else:
-        Path(item["place"]).unlink()
+def _apply(items: Sequence[Item]) -> Iterator[str]:
+    """Restart or reload the services that still run on these files. Yield a message for each one that fails."""
+    for service, action in _list_unfinished_readers(items).items():
+        command = f"systemctl {action} {service}.service"
+        paths = [item["place"] for item in items if service in item["readers"]]
+        try:
+            if action == "reload":
+                on_host.reload(service, command, [], paths, "", "")
+            else:
+                on_host.start(service, command, [])
+        except SystemExit as failure:
+            yield str(failure)
 
 
 def _stop(unit: str) -> None:
@@ -176,64 +157,50 @@ def _stop(unit: str) -> None:
     units.run("systemctl", "reset-failed", instances)
 
 
-def _list_readers(items: Sequence[Item]) -> dict[str, str]:
-    """The running services that read any of these files. A restart covers a reload."""
+def _list_unfinished_readers(items: Sequence[Item]) -> dict[str, str]:
+    """The running services that have not accepted the removal of one of these items. A restart covers a reload."""
     readers: dict[str, str] = {}
-    for item in items:
-        readers |= {name: action for name, action in item["readers"].items() if readers.get(name) != "restart"}
-    verdicts = units.read([f"{name}.service" for name in readers])
-    return {name: readers[name] for name, unit in zip(readers, verdicts, strict=True) if unit.state == "up"}
+    for service in sorted({service for item in items for service in item["readers"]}):
+        paths = on_host.unfinished(service)
+        actions = {item["readers"].get(service) for item in items if item["place"] in paths} - {None}
+        if actions and units.read([f"{service}.service"])[0].state == "up":
+            readers[service] = "restart" if "restart" in actions else "reload"
+    return readers
 
 
-def _paths_read_by(service: str, items: Collection[Item]) -> list[str]:
-    return [item["place"] for item in items if service in item["readers"]]
+def _is_finished(item: Item, claims: item_states.Claims) -> bool:
+    is_gone = claims.include(item) or item_states.judge(item) == item_states.IS_GONE
+    return is_gone and not _list_unfinished_readers([item])
 
 
-def _unit_of(item: Item) -> str:
-    path = Path(item["place"])
-    return path.name if item["kind"] == FILE and path.parent == Path(UNITS) and path.suffix else ""
+def _matches(item: Item, pattern: Sequence[str]) -> bool:
+    is_line = item["kind"] in (item_states.LINE, item_states.KEY)
+    return is_line and bool(subprocess.run(["grep", *pattern], input=item["text"].encode(), capture_output=True).stdout)
 
 
-def _backup_of(item: Item) -> Path:
-    return Path(REPLACED + item["place"])
-
-
-def _path_of(item: Item) -> Path:
-    return Path(os.path.expanduser(item["place"]))  # noqa: PTH111 (pathlib raises for an unknown user)
-
-
-def _read_lines(path: Path) -> list[bytes]:
-    return path.read_bytes().splitlines(keepends=True) if path.is_absolute() and path.is_file() else []
-
-
-def _is_line_of(item: Item, line: bytes) -> bool:
-    return line.strip() == item["text"].strip().encode()
-
-
-def _read_crontab(user: str) -> list[str]:
-    with suppress(FileNotFoundError):  # cron is not installed yet
-        return os.fsdecode(subprocess.run(["crontab", "-l", "-u", user], capture_output=True).stdout).splitlines()
-    return []
-
-
-def _find_job(item: Item, lines: Sequence[str]) -> crontab_lines.Job | None:
-    job = crontab_lines.find(lines, item["name"], item["text"])
-    return job if job and job.name == item["name"] else None
-
-
-def _run(*words: str) -> None:
-    subprocess.run(words, stdin=subprocess.DEVNULL, check=True)
-
-
-def _with_declared(declared: Mapping[str, Item]) -> dict[str, Item]:
-    items = _load()
+def _with_declared(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -> dict[str, Item]:
+    items = dict(recorded)
+    new_files = {item["place"] for item in recorded.values() if item.get("is_in_new_file")}
     for key, item in declared.items():
-        if key in items:
-            is_own = items[key]["is_own"] and item["is_own"] is not False
-            items[key] = {**item, "is_own": is_own, "proof": items[key]["proof"]}
-        else:
-            items[key] = {**item, "is_own": not _observe(item) if item["is_own"] is None else item["is_own"]}
+        if earlier := recorded.get(key):
+            items[key] = {**earlier, **item, "proof": earlier["proof"]}
+            items[key]["is_own"] = earlier["is_own"] and item["is_own"] is not False
+            items[key]["answers"] = earlier.get("answers", item["answers"])
+            items[key]["readers"] = {**earlier["readers"], **item["readers"]}  # `changed` hides an idle restart
+            continue
+        items[key] = {**item, "is_own": not item_states.observe(item) if item["is_own"] is None else item["is_own"]}
+        is_line = item["kind"] in (item_states.LINE, item_states.KEY)
+        if is_line and (item["place"] in new_files or not Path(item["place"]).exists()):
+            items[key]["is_in_new_file"] = True
     return items
+
+
+def _list_removable(keys: Sequence[str]) -> list[Item]:
+    return [item for item in _list(keys) if item_states.judge(item) == item_states.GOES]
+
+
+def _list(keys: Sequence[str]) -> list[Item]:
+    return [item for key, item in _load().items() if key in keys]
 
 
 def _load() -> dict[str, Item]:

@@ -6,6 +6,7 @@ from collections.abc import Collection, Generator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from pyinfra.api import StringCommand, operation
 from pyinfra.api.host import Host
@@ -16,7 +17,6 @@ from primetime.converge.each_host import on_each
 from primetime.converge.origins import Origin, origins_of
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import record, refusals, steps
-from primetime.converge.removal.declared import declarations_of
 from primetime.converge.removal.deletion_command import preview
 from primetime.converge.removal.record import Record
 from primetime.converge.removal.steps import HostChange, Phase, Step
@@ -47,10 +47,11 @@ class Removals:
             node = nodes[host]
             query = partial(self._query_host, node.name)
             output = query(record.READ_COMMAND)
-            before = record.parse(output, node.name, node.groups, inventory.settings(node))
+            recorded = record.parse(output, node.name, node.groups, inventory.settings(node))
             self._stored[host] = output.rpartition("\n")[2]
-            declared = declarations_of(state, host, before, query)
-            self._withdrawals[host] = Withdrawals(state, host, declared, before, query)
+            self._withdrawals[host] = Withdrawals(state, host, recorded, query)
+            before = self._withdrawals[host].before
+            declared = self._withdrawals[host].declarations
             if record_only:
                 during = steps.extended_record(inventory, node, before, declared)
                 return before, HostChange(steps.backup_steps(declared, query), during, during)
@@ -98,6 +99,14 @@ class Removals:
             for path, reason in change.kept.items()
         ]
 
+    def open_access(self) -> list[dict[str, Any]]:
+        """The withdrawn keys and sudo rules that still work, each with the command on its host that ends it."""
+        found = []
+        for host in self._changes:
+            for what, reason, command in self._withdrawals[host].list_open_access():
+                found.append({"node": str(host.name), "what": what, "reason": reason, "command": command})
+        return found
+
     def record_base(self, hosts: Collection[Host]) -> None:
         """Record that `base` is about to be put on these hosts. All other records stay until `record_beginning`."""
 
@@ -130,7 +139,7 @@ class Removals:
             is_active = host in self._state.active_hosts
             is_done = is_active and self._is_done(host)
             try:
-                self._withdrawals[host].record_end(is_done)
+                self._withdrawals[host].record_end()
             except PrimetimeError as error:
                 return error.message if is_active else ""
             if not is_active:

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from primetime.converge.put_back import kept_files
-from primetime.converge.removal import items_on_host
+from primetime.converge.removal import item_states, items_on_host
 from primetime.machines.maintenance import filled_folders_on_host
 
 _ROOT = 'ROOT = Path("/")'
@@ -33,5 +33,5 @@ def note_as_written(root: Path, file: Path, group: str) -> None:
     record = root / "items.json"
     items = json.loads(record.read_text()) if record.exists() else {}
     proof = kept_files.fingerprint(str(file))
-    items[f"file {file}"] = {"kind": items_on_host.FILE, "place": str(file), "group": group, "proof": proof}
+    items[f"file {file}"] = {"kind": item_states.FILE, "place": str(file), "group": group, "proof": proof}
     record.write_text(json.dumps(items))

@@ -1,0 +1,282 @@
+"""Observes, judges and removes a single file, line, key or cron job of a project's role (FORMAT.md).
+
+Its text is sent to the host, so it imports only the standard library of Python 3.10.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TypedDict
+
+from primetime.converge import crontab_lines
+from primetime.converge.put_back import kept_files
+from primetime.converge.removal import access, places_on_host
+
+REPLACED = "/var/lib/primetime-replaced"
+UNIT_FOLDERS = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
+# The kinds of items.
+FILE = "file"
+LINE = "line"
+KEY = "key"
+CRON_JOB = "cron"
+EDIT = "edit"  # of a file. It is never undone
+GRANT = "grant"  # a key or sudo rule that an edit has written. It stays too
+LOGIN = "login"  # an account, which stays too
+OF_USERS = (CRON_JOB, LOGIN)
+# The verdicts on an item that is no longer declared. Any other is the reason for which it stays.
+GOES = "goes"
+IS_GONE = "is gone"
+LINK_TO = "link to "  # begins the proof of a link
+_BLOCK = (b"# BEGIN primetime", b"# END primetime")  # around the lines of the role `base`
+
+
+class _LaterFields(TypedDict, total=False):
+    """`calls` and `answers` are explained in premises.py. `grants` are the keys or sudo rules in a whole file."""
+
+    calls: list[str]
+    answers: dict[str, str]
+    grants: list[str]
+    is_in_new_file: bool
+
+
+class Item(_LaterFields):
+    """`place` is a path without links among its folders, or the user of a cron job or login.
+
+    The path of a key begins with `~USER` until that user exists. `text` is a line, a key or a job's command, and `name`
+    a job's name. `readers` has `restart` or `reload` for each service that reads the file. `proof` is the item as a
+    converge has last left it. `is_own` is None until the host has seen whether the item was there before its role.
+    """
+
+    kind: str
+    place: str
+    text: str
+    name: str
+    label: str
+    group: str
+    premise: str
+    readers: dict[str, str]
+    is_own: bool | None
+    proof: str
+    is_named: bool
+
+
+class Spared(TypedDict):
+    """The `paths` that operations make, those that they write as a `whole`, and the (path, line) of their `lines`.
+
+    `asked` has the (path, command) of each fact that an operation of an unknown kind has read.
+    """
+
+    paths: list[str]
+    whole: list[str]
+    lines: list[tuple[str, str]]
+    asked: list[tuple[str, str]]
+
+
+class Claims:
+    """The places that the paths of `Spared` lead to at this moment."""
+
+    def __init__(self, spared: Spared) -> None:
+        paths = {*spared["paths"], *(path for path, _ in spared["asked"])}
+        places = {path: places_on_host.resolve(path) for path in paths}
+        self._files = {each for place in places.values() for each in (place.name, place.content)}
+        self._whole = {places[path].content for path in spared["whole"]}
+        self._lines = [(places[path].content, line) for path, line in spared["lines"]]
+        self._asked = [(places[path].content, command) for path, command in spared["asked"]]
+
+    def include(self, item: Item) -> bool:
+        """Whether an operation declares the item."""
+        if item["kind"] in OF_USERS:
+            return False
+        path = str(_path_of(item))
+        if item["kind"] == FILE:
+            return path in self._files
+        is_asked = any(place == path and item["text"] in command for place, command in self._asked)
+        return is_asked or path in self._whole or (path, item["text"]) in self._lines
+
+    def include_file(self, path: Path) -> bool:
+        return str(path) in self._files
+
+    def include_grant(self, path: str, grant: str) -> bool:
+        """Whether an operation declares a key or sudo rule, in whichever line of the file."""
+        declared = access.list_grants(path, [line for place, line in self._lines if place == path])
+        is_asked = any(place == path and grant in command for place, command in self._asked)
+        return is_asked or path in self._whole or grant in declared
+
+
+def observe(item: Item) -> str:
+    """The item as it is now, or an empty string if the host lacks it."""
+    kind = item["kind"]
+    if kind == LOGIN:
+        return item["place"] if item["place"] in {account.pw_name for account in pwd.getpwall()} else ""
+    if kind == CRON_JOB:
+        job = _find_job(item, _read_crontab(item["place"]))
+        return f"{job.schedule} {job.command}" if job else ""
+    if kind == FILE:
+        is_behind_link = places_on_host.resolve(item["place"]).name != item["place"]
+        return "" if is_behind_link else _fingerprint(Path(item["place"]))
+    is_present = any(kind == EDIT or _is_line_of(item, line) for line in read_lines(item))
+    return "present" if is_present else ""
+
+
+def judge(item: Item) -> str:
+    """The verdict on an item that is no longer declared."""
+    present = observe(item)
+    backup = _find_backup(item) if item["kind"] == FILE else None
+    is_folder = present == "other" and bool(item["proof"])
+    if not present or is_folder or (backup and present == _fingerprint(backup)):
+        return IS_GONE
+    if item["kind"] in (EDIT, GRANT, LOGIN):
+        return "its role no longer declares it, and no converge undoes that"
+    if backup and present == item["proof"]:
+        return GOES
+    if not item["is_own"]:
+        return "its role no longer declares it, but it is data, or was there before the role"
+    if not item["proof"]:
+        return "its role no longer declares it, but others may have changed it"
+    if present != item["proof"]:
+        return "its role no longer declares it, but it was changed on the host"
+    if item["kind"] == FILE and _is_packaged(item):
+        return "its role no longer declares it, but it belongs to a package"
+    return GOES
+
+
+def remove(item: Item) -> None:
+    """Raises OSError or CalledProcessError."""
+    if item["kind"] == CRON_JOB:
+        lines = _read_crontab(item["place"])
+        if job := _find_job(item, lines):
+            text = "".join(f"{line}\n" for line in crontab_lines.without_job(lines, job))
+            subprocess.run(["crontab", "-u", item["place"], "-"], input=os.fsencode(text), check=True)
+    elif item["kind"] != FILE:
+        _remove_line(item, _path_of(item))
+    elif backup := _find_backup(item):  # it stays until `forget`, because a failed trial brings the file back
+        new = Path(item["place"]).with_name(f".{backup.name}.restored")
+        subprocess.run(["cp", "-aT", backup, new], stdin=subprocess.DEVNULL, check=True)
+        new.replace(item["place"])
+    else:
+        Path(item["place"]).unlink()
+
+
+def forget(item: Item, claims: Claims) -> None:
+    """Delete what only a finished item has needed: its backup, or the file that its line has created."""
+    if item["kind"] not in (FILE, LINE, KEY):
+        return
+    path = _path_of(item)
+    backup = _find_backup(item)
+    if item["kind"] == FILE:
+        if backup and not claims.include(item) and _fingerprint(backup) == _fingerprint(path):
+            backup.unlink()
+            kept_files.remove_empty_folders(Path(REPLACED))
+        return
+    if backup and item["is_own"] and not backup.is_symlink():  # else the line would come back with the original
+        _remove_line(item, backup)
+    is_unused = item.get("is_in_new_file") and not claims.include_file(path)
+    if is_unused and path.is_file() and not path.stat().st_size and not _is_packaged(item):
+        path.unlink()
+
+
+def can_grant(item: Item) -> bool:
+    """Whether an item may be, or have, a login key or a sudo rule."""
+    return item["kind"] in (KEY, GRANT) or (item["kind"] in (FILE, LINE) and access.can_grant(item["place"]))
+
+
+def command_against(item: Item, claims: Claims) -> list[str]:
+    """The command that deletes an item's keys or sudo rules, as far as the host has them and nothing declares them."""
+    if not can_grant(item):
+        return []
+    path = str(_path_of(item))
+    lines = read_lines(item)
+    grants = access.list_grants(path, [item["text"]])
+    if item["kind"] == FILE:
+        backup = _find_backup(item)
+        originals = _read_lines(backup) if backup else []
+        grants = set(item.get("grants", access.list_grants(path, lines))) - access.list_grants(path, originals)
+    withdrawn = {grant for grant in grants if not claims.include_grant(path, grant)}
+    open_lines = [line for line in lines if access.grant_of(path, line) in withdrawn]
+    return access.deleting_command(path, open_lines) if open_lines else []
+
+
+def last_file_of_unit(item: Item) -> str:
+    """The name of the unit that has no other file than this item, or an empty string."""
+    path = Path(item["place"])
+    folders = {Path(folder).resolve() for folder in UNIT_FOLDERS}
+    if item["kind"] != FILE or path.parent not in folders or not path.suffix:
+        return ""
+    return "" if any((folder / path.name).exists() for folder in folders - {path.parent}) else path.name
+
+
+def read_lines(item: Item) -> list[str]:
+    """The lines of an item's file, without those of the role `base`."""
+    return _read_lines(_path_of(item))
+
+
+def _read_lines(path: Path) -> list[str]:
+    return [os.fsdecode(line.rstrip(b"\n")) for line, is_of_base in _split(path) if not is_of_base]
+
+
+def _split(path: Path) -> list[tuple[bytes, bool]]:
+    """Each line of a file, and whether it is in the block of the role `base`."""
+    lines = []
+    is_of_base = False
+    for line in path.read_bytes().splitlines(keepends=True) if path.is_absolute() and path.is_file() else ():
+        is_of_base = is_of_base or line.startswith(_BLOCK[0])
+        lines.append((line, is_of_base))
+        is_of_base = is_of_base and not line.startswith(_BLOCK[1])
+    return lines
+
+
+def _remove_line(item: Item, path: Path) -> None:
+    lines = _split(path)
+    others = [
+        line for line, is_of_base in lines if is_of_base or not _is_line_of(item, os.fsdecode(line.rstrip(b"\n")))
+    ]
+    if len(others) < len(lines):
+        kept_files.replace_content(path, b"".join(others))
+
+
+def _is_line_of(item: Item, line: str) -> bool:
+    """`files.line` writes its text as it is. pyinfra compares keys without the spaces around them."""
+    return line == item["text"] if item["kind"] == LINE else line.strip() == item["text"].strip()
+
+
+def _fingerprint(path: Path) -> str:
+    return f"{LINK_TO}{path.readlink()}" if path.is_symlink() else kept_files.fingerprint(str(path))
+
+
+def _is_packaged(item: Item) -> bool:
+    """dpkg knows a file by the path in its package, which may lead through a link such as /bin."""
+    paths = {item["place"], item["place"].removeprefix("/usr")}
+    paths = {path for path in paths if places_on_host.resolve(path).name == item["place"]}
+    with suppress(FileNotFoundError):
+        found = subprocess.run(["dpkg-query", "--search", *paths], capture_output=True, text=True).stdout
+        return any(line.partition(": ")[2] in paths for line in found.splitlines())
+    return False
+
+
+def _find_backup(item: Item) -> Path | None:
+    """The copy of the file that a role has overwritten. It has the path as that role has spelt it."""
+    for path in places_on_host.list_files(REPLACED):
+        if Path(path).name == Path(item["place"]).name and places_on_host.resolve(path).name == item["place"]:
+            return Path(REPLACED + path)
+    return None
+
+
+def _path_of(item: Item) -> Path:
+    place = places_on_host.resolve(item["place"])
+    return Path(place.name if item["kind"] == FILE else place.content)
+
+
+def _read_crontab(user: str) -> list[str]:
+    with suppress(FileNotFoundError):  # cron is not installed yet
+        return os.fsdecode(subprocess.run(["crontab", "-l", "-u", user], capture_output=True).stdout).splitlines()
+    return []
+
+
+def _find_job(item: Item, lines: Sequence[str]) -> crontab_lines.Job | None:
+    job = crontab_lines.find(lines, item["name"], item["text"])
+    return job if job and job.name == item["name"] else None
