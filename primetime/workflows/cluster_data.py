@@ -61,14 +61,14 @@ def confirm_deletion(
 
 
 def confirm_reset(provider: Provider, purge: bool, reporter: Reporter) -> None:
-    """Return if the events may go, and the undeclared hosts with their files."""
+    """Return if the events and the warehouse may go, and the undeclared hosts with their files."""
     topology = provider.topology
     if purge or protection.is_exempt(topology):
         return
     cluster = _Cluster.survey(provider, DownOptions(), reporter)
     declared = {node.name for node in topology.nodes}
     undeclared = replace(cluster, nodes=[node for node in cluster.nodes if node.name not in declared])
-    copies = [*cluster.list_events(saves=False), *undeclared.list_files()]
+    copies = [*cluster.list_events(saves=False), *cluster.list_own_tables(), *undeclared.list_files()]
     objections.enforce(only_copies.objections(topology, "demo reset", copies, purge))
 
 
@@ -82,7 +82,7 @@ def preview(provider: Provider, action: str, options: DownOptions) -> list[str]:
         objections.preview(only_copies.objections(topology, action, copies, options.purge))
     elif copies and not options.purge:
         notices.send(f"warning: {action} first saves what it can, and deletes the rest only with --purge")
-    return [copy.what for copy in copies]
+    return list(dict.fromkeys(copy.what for copy in copies))
 
 
 def _is_at_risk(topology: Topology, options: DownOptions) -> bool:
@@ -257,6 +257,9 @@ class _Cluster:
                 self.reporter.print(f"took a backup to {address}")
                 lacking = unsaved_tables.find_unsaved(self.inventory, self._stores)
         return lacking
+
+    def list_own_tables(self) -> list[OnlyCopy]:
+        return unsaved_tables.find_left_out(self.inventory, self._stores & {unsaved_tables.WAREHOUSE})
 
     def _find_left_out(self) -> list[OnlyCopy]:
         return unsaved_tables.find_left_out(self.inventory, self._stores)

@@ -22,7 +22,8 @@ _OF_ACCOUNTS = ("var/lib/*", "var/www/*", "srv/*", "opt/*", "home/*")
 _OF_ROOT = ("var/lib/private/*", "var/lib/docker/volumes/*/_data")
 # These count only in a folder that a role declares.
 _OF_THE_SYSTEM = (
-    *("run", "var/cache", "var/log", "home/*/.*", "srv/primetime-disk", "var/lib/primetime*"),
+    *("run", "var/cache", "var/log", "home/*/.*", "srv/primetime-disk"),
+    *("var/lib/primetime*", "var/lib/private/systemd"),
     *(f"var/lib/{name}" for name in ("chrony", "fwupd", "landscape", "polkit-1", "postfix", "prometheus", "snmp")),
 )
 
