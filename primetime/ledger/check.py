@@ -29,6 +29,7 @@ from primetime.rehearsal.certificate import Certificate
 from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.record import runs
 from primetime.storage.hbase import Hbase
+from primetime.storage.polls import in_hbase
 from primetime.storage.tables import digests, evidence
 from primetime.storage.tables.events import LastingCause, with_retries
 from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, RESTORED
@@ -97,6 +98,10 @@ def report(
         folders = [folder for folder in recent if folder / "run.json" in finished]
     certificates, sampled = retried(partial(_compare_runs, hbase, folders, stored, every_id, progress))
 
+    poll_gaps = []
+    if client and not counts.error:
+        poll_gaps = redis_progress.find_poll_gaps(client, retried(partial(in_hbase.read, hbase)))
+
     unknowns = list(_unchecked_sources(hbase, accounts, spools, counts))
     show_problems = [comparison.problem for comparison in comparisons if comparison.problem]
     unknowns += [str(problem) for problem in show_problems if problem.what == UNCERTAIN_LOSS]
@@ -104,6 +109,7 @@ def report(
     problems = [
         *accounts.problems,
         *counts.problems(spools),
+        *poll_gaps,
         *(problem for problem in show_problems if problem.what != UNCERTAIN_LOSS),
         *_missing_id_problems(unexplained, accounts, unknowns),
     ]

@@ -35,14 +35,13 @@ from primetime.ledger.spool_survey import SurveyedSpool
 from primetime.ledger.uncounted_events import Event, PendingEvents, UndecidedEvents
 from primetime.ledger.vote_store import Ballots, Vote
 from primetime.storage.counts import past
-from primetime.storage.counts.encoding import UNVERIFIED, parse_vote_key
+from primetime.storage.counts.catch_up import find_unstored
+from primetime.storage.counts.keys import RECONCILING, UNVERIFIED, basis_key, parse_vote_key
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.polls.records import parse_windows
-from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.segment_stream import POSITION
-from primetime.storage.tables import digests, evidence, spool_records
-from primetime.storage.tables.ledger import OPEN, Row, everything, merged_ranges
+from primetime.storage.tables import digests, evidence
 
 MAX_LISTED_DIFFERENCES = 100
 CATCH_UP_TIMEOUT_S = 60.0  # how long HBase may take to catch up with Redis
@@ -131,7 +130,7 @@ def reconcile(
         result.positions = _corrected_positions(positions, spools)
         positions |= result.positions
         spool_positions = {source: positions.get(source, "") for source in _last_segments(spools)}
-        wait_for_hbase(hbase, spool_positions, progress, CATCH_UP_TIMEOUT_S)
+        _wait_for_hbase(hbase, spool_positions, progress, CATCH_UP_TIMEOUT_S)
         since_ms = min((spool.at_ms for spool in spools), default=NEVER_MS)
         pending = PendingEvents(collectors.pending(positions))
         counted = {}
@@ -189,14 +188,12 @@ def _last_segments(spools: Iterable[SurveyedSpool]) -> dict[str, int]:
     return {source: number for spool in spools for source, number in spool.last.items()}
 
 
-def wait_for_hbase(
+def _wait_for_hbase(
     hbase: Hbase, positions: Mapping[str, str], progress: Callable[[str], None], within_s: float
 ) -> None:
     """Wait until HBase has stored all events before these positions of Redis. Raises PrimetimeError."""
     for _ in attempts(within_s, 0.5):
-        rows = everything(hbase)
-        removed = spool_records.removed(spool_records.read_all(hbase))
-        behind = _late_sources(rows, positions, removed)
+        behind = find_unstored(hbase, positions)
         if not behind:
             return
         progress(f"waiting for HBase to catch up with Redis: {', '.join(behind)}")
@@ -204,26 +201,6 @@ def wait_for_hbase(
         f"HBase has not stored all events that Redis has counted, from {', '.join(behind)}",
         hint=f"check {program.command('ledger')}, then reconcile again",
     )
-
-
-def _late_sources(rows: Mapping[SegmentId, Row], positions: Mapping[str, str], removed: Mapping[str, int]) -> list[str]:
-    """Sources of which Redis has counted more than HBase has stored. Segments that left the spool never arrive."""
-    open_segments = {key for key, row in rows.items() if row.state == OPEN and key.number > removed.get(key.source, 0)}
-    merged = merged_ranges(rows)
-    reached = {source: max(merged.highest(source), removed.get(source, 0)) for source in positions}
-    for segment, row in rows.items():
-        last = row.last_number(segment.number)
-        reached[segment.source] = max(last, reached.get(segment.source, 0))
-    behind = []
-    for source, position in positions.items():
-        number, offset = (int(part) for part in (position or "1:0").split(":"))
-        current_row = rows.get(SegmentId(source, number), Row())
-        has_earlier_open = any(segment.source == source and segment.number < number for segment in open_segments)
-        is_partial = current_row.state == OPEN and current_row.bytes < offset and number > removed.get(source, 0)
-        lacks_segments = reached.get(source, 0) < number - 1
-        if has_earlier_open or lacks_segments or is_partial:
-            behind.append(source)
-    return behind
 
 
 def _count_undecided(
@@ -292,7 +269,7 @@ def _set_votes(client: redis.Redis, token: str, wrong: Sequence[Vote]) -> None:
         transact(client, token, partial(_queue_votes, wrong[start : start + _REDIS_BATCH]))
 
 
-def _queue_votes(votes: Iterable[Vote], pipe: Any) -> None:
+def _queue_votes(votes: Sequence[Vote], pipe: Any) -> None:
     correct_votes: dict[str, dict[str, str]] = {}
     for vote in votes:
         key = vote.keys[0]
@@ -300,6 +277,8 @@ def _queue_votes(votes: Iterable[Vote], pipe: Any) -> None:
             pipe.hdel(key, vote.user)
         else:
             correct_votes.setdefault(key, {})[vote.user] = vote.hbase
+    for key in {basis_key(vote.show, vote.poll) for vote in votes}:  # the tally is corrected later, or never
+        pipe.hset(key, RECONCILING, 1)
     for key, mapping in correct_votes.items():
         pipe.hset(key, mapping=mapping)
 
@@ -346,11 +325,15 @@ def _as_number(value: Value | None) -> int:
 
 
 def _apply(client: redis.Redis, token: str, changes: Mapping[str, Change], result: Reconciled) -> None:
+    bases = [key for show in result.shows for key in client.scan_iter(basis_key(show, "*"), count=1000)]
+
     def queue_commands(pipe: Any) -> None:
         for key, (actual, wanted) in changes.items():
             _queue_correction(pipe, key, actual, wanted)
         for source, position in result.positions.items():
             pipe.set(f"position:{source}", position)
+        for key in bases:
+            pipe.hdel(key, RECONCILING)
         for gap in result.gaps:
             pipe.delete(gap)
         pipe.delete(FENCE_KEY)

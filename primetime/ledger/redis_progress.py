@@ -11,15 +11,19 @@ import orjson
 import redis
 
 from primetime.core import program
+from primetime.core.count_gaps import TIMES, describe
 from primetime.core.terminal.visible import visible
 from primetime.ledger.segment_status import BAD_POSITION, COUNT_GAP, Account, Discrepancy
 from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.storage.counts import basis
+from primetime.storage.counts.keys import POLL_GAP
+from primetime.storage.polls import in_redis
+from primetime.storage.polls.records import Records, latest_polls, parse_polls
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.spool.segment_stream import POSITION
 from primetime.storage.tables import spool_records
 from primetime.storage.tables.spool_records import SpoolRecord
 
-POLL_GAP = "poll:"  # in the key of a gap, in the place of a source
 SCAN_COUNT = 5000  # keys; Redis does nothing else for some milliseconds
 # Every past spool has positions. As one text, they are parsed much faster than as single values.
 _SCAN_SCRIPT = """#!lua flags=no-writes
@@ -90,13 +94,22 @@ def read(client: redis.Redis | None) -> RedisProgress:
 def _read_gaps(client: redis.Redis) -> Iterator[Discrepancy]:
     for key in client.scan_iter("gap:*", count=SCAN_COUNT):
         source = str(key).removeprefix("gap:")
-        if source.startswith(POLL_GAP):
-            reason = f"the live counts could not be filled from HBase: run {_repair_command()}"
-            yield Discrepancy(COUNT_GAP, visible(source), reason)
+        if source.startswith(POLL_GAP):  # find_poll_gaps reports it
             continue
         for start, end in client.hgetall(f"gap:{source}").items():
             reason = f"Redis lacks {start!s} to {end!s}, which has left the spool: run {_repair_command()}"
             yield Discrepancy(COUNT_GAP, source, reason)
+
+
+def find_poll_gaps(client: redis.Redis, records: Records) -> list[Discrepancy]:
+    """The polls that Redis has counted by other times than those in its own and in these records."""
+    try:
+        polls = [poll for poll in latest_polls(parse_polls(in_redis.read(client) | records)) if not poll.result]
+        readings = basis.read(client, polls).polls
+    except redis.RedisError:  # `read` reports that
+        return []
+    names = [f"{POLL_GAP}{show}:{poll}" for (show, poll), reading in readings.items() if reading.gap == TIMES]
+    return [Discrepancy(COUNT_GAP, visible(name), describe(TIMES)) for name in names]
 
 
 def read_positions(client: redis.Redis) -> dict[str, str]:

@@ -11,7 +11,8 @@ from typing import NamedTuple
 import orjson
 
 from primetime.ledger.disk_partitions import DiskPartitions
-from primetime.storage.counts.encoding import Ballot, vote_keys
+from primetime.storage.counts.encoding import Ballot
+from primetime.storage.counts.keys import vote_keys
 
 
 class Vote(NamedTuple):

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import filterfalse, islice
 from typing import TYPE_CHECKING, Any
 
 from primetime.core.event import SALTS, rows_of_show
 from primetime.core.progress import Progress
 from primetime.ledger.dead_letters import Letter, read
+from primetime.storage.counts.keys import is_bookkeeping
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis, in_warehouse
 from primetime.storage.tables.dead_letters import TABLE
@@ -59,7 +60,7 @@ def survey(hbase: Hbase, client: redis.Redis | None, postgres: psycopg.Connectio
         show,
         events,
         len(letters_ms),
-        sorted(_keys(client, show)) if client else [],
+        sorted(filterfalse(is_bookkeeping, _keys(client, show))) if client else [],
         rows,
         files,
         last_ms=last_ms,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from importlib import resources
 from typing import Any
 
 import orjson
@@ -20,7 +19,9 @@ from primetime.ledger.uncounted_events import Event, PendingEvents
 from primetime.shows.forget_viewer import StoredEvent
 from primetime.storage.classify import Rejected, kind, select, stated_place
 from primetime.storage.counts import past
-from primetime.storage.counts.encoding import Ballot, parse_vote_key, places_in, vote_keys, vote_of
+from primetime.storage.counts.encoding import Ballot, places_in, vote_of
+from primetime.storage.counts.keys import parse_vote_key, vote_keys
+from primetime.storage.counts.scripts import script_text
 from primetime.storage.polls import in_redis
 from primetime.storage.polls.records import Windows, parse_windows
 from primetime.storage.spool.segment_stream import QUARTER_MS
@@ -94,7 +95,7 @@ def _removal(key: str, viewer: str) -> dict[str, Any]:
 
 
 def _send(client: redis.Redis, requests: Sequence[dict[str, Any]]) -> None:
-    script = client.register_script(resources.files("primetime.storage.counts").joinpath("subtract.lua").read_text())
+    script = client.register_script(script_text("subtract.lua"))
     for first in range(0, len(requests), AT_ONCE):
         pipe = client.pipeline(transaction=False)
         for request in requests[first : first + AT_ONCE]:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from math import isnan
 from typing import NamedTuple
 
+from primetime.core import count_gaps
 from primetime.core.plurals import plural
 from primetime.core.terminal.visible import visible
 from primetime.core.vote_outcomes import COUNTED, FAULTS, REASONS
@@ -24,6 +25,7 @@ _SAMPLE = re.compile(
 )
 _UNOPENED = re.compile(r"primetime_collector_unopened_poll_votes" + _POLL)
 _OPEN, _LAST_VOTE = "primetime_collector_open_poll_votes", "primetime_collector_last_vote_timestamp_seconds"
+_GAP = re.compile(r"primetime_collector_poll_count_gap" + _POLL)
 _CLOCKS = ("primetime_collector_report_timestamp_seconds", "primetime_shipper_report_timestamp_seconds")
 
 
@@ -117,6 +119,14 @@ def read_on_air(pages: Sequence[Mapping[str, float]]) -> list[PollGain]:
                 if is_recent:
                     on_air.add(_key(match))
     return [PollGain(*key) for key in sorted(on_air)]
+
+
+def describe_gaps(pages: Sequence[Mapping[str, float]]) -> list[str]:
+    """A sentence for each poll that has no live counts on one of the collectors' pages."""
+    gaps = {}
+    for page in pages:
+        gaps |= {_key(match): match[3] for match in map(_GAP.match, page) if match}
+    return [f"{PollGain(*key).name} has {count_gaps.describe(gaps[key])}" for key in sorted(gaps)]
 
 
 def seconds_between(reading: Reading) -> float:

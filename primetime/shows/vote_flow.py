@@ -53,6 +53,9 @@ def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
             steps[name] = _worst(Step(loss.state, loss.describe()), step)
     if COUNTED in steps and (spoilt := _judge_quiet_polls(nodes, history or now)):
         steps[COUNTED] = _worst(spoilt, steps[COUNTED])
+    gaps = poll_gains.describe_gaps([_samples(node, AFTER) for node in nodes])
+    if COUNTED in steps and gaps:
+        steps[COUNTED] = _worst(Step(LATE, _join_reasons(gaps)), steps[COUNTED])
     return steps
 
 

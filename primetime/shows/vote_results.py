@@ -14,7 +14,7 @@ import redis
 
 from primetime.core.poll_spec import LIVE, PollSpec
 from primetime.core.texts import Texts
-from primetime.storage.counts.encoding import UNVERIFIED, vote_keys
+from primetime.storage.counts.keys import UNVERIFIED, vote_keys
 from primetime.topology import Topology
 
 ROOM = "room"  # the voting page's poll, if the topology declares none

@@ -19,7 +19,8 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.records import guard_record
 from primetime.shows.vote_results import ROOM, room_spec
 from primetime.stage.cue_script import now_ms
-from primetime.storage.counts.encoding import vote_keys
+from primetime.storage.counts import basis
+from primetime.storage.counts.keys import vote_keys
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.polls.records import Poll, Records, parse_polls
@@ -194,9 +195,8 @@ class Room:
         self._from_redis = in_redis.read(client, self.show)
         self._drop_written()
         poll = self.current()
-        counts = client.hmget(vote_keys(self.show, poll.name)[1], list(poll.spec.choices))
-        votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
-        self._votes = {(poll.name, poll.round): votes}
+        reading = basis.read(client, [poll]).polls[poll.show, poll.name]
+        self._votes = {} if reading.gap else {(poll.name, poll.round): reading.votes}
 
     def _read_hbase(self, hbase: Hbase) -> None:
         self._from_hbase = in_hbase.read(hbase, self.show)

@@ -366,7 +366,7 @@ class PollControl:
         command = self._topology.command
         effects = {
             HBASE: f"Redis has it for round {poll.round}, and {self._command('result')} copies it",
-            REDIS: f"HBase has it; live counts may be off until {command('ledger', 'reconcile', '--apply')}",
+            REDIS: "HBase has it, and the live counts follow when Redis is back",
         }
         if any(mark.revision and "" in mark.tokens for _, mark in poll.marks[-1:]):
             notices.send(f"warning: phones and live counts ignore corrections and rounds until {command('converge')}")

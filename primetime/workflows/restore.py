@@ -49,7 +49,7 @@ from primetime.shows import erasure_records
 from primetime.shows.erase_again import applying_new_erasures, erase_again
 from primetime.shows.polls.cluster_stores import upgrade_tables
 from primetime.storage.hbase import Hbase
-from primetime.storage.polls import in_hbase
+from primetime.storage.polls import in_hbase, restores
 from primetime.storage.polls.records import parse_tokens
 from primetime.storage.tables import erasures
 from primetime.topology import Topology, load
@@ -153,7 +153,7 @@ def _write_back(
     """Restore a backup and read it back. Returns the number of restored events, and the failures."""
     backup, failures = selection.newest_first(vault, backup, calendar_entries(inventory.topology)), list[str]()
     with closing(hbase_of(inventory)) as hbase:
-        with applying_new_erasures(inventory, hbase, reporter.progress, since=erased):
+        with restores.marked(hbase), applying_new_erasures(inventory, hbase, reporter.progress, since=erased):
             restored = snapshot.restore(hbase, vault, backup, reporter.progress, erased)
             for kind in (given_up_spools, given_up_events):
                 if given_up := backup.tables.get(kind.PART):

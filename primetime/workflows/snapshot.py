@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.progress import Reporter
+from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.machines.maintenance.snapshots import Snapshot, Snapshots, on_master
 from primetime.rolespec.settings import value
 from primetime.shows.erase_again import keeping_erasures
+from primetime.storage.polls import restores
 from primetime.topology import Topology
 from primetime.workflows.changing import changing
 from primetime.workflows.policy import Overrides
+
+MARK_TIMEOUT_S = 10  # the table of the mark is among those that a restore disables
 
 
 def snapshots_of(inventory: Inventory) -> Snapshots:
@@ -32,7 +38,12 @@ def restore(topology: Topology, name: str, overrides: Overrides, reporter: Repor
         inventory = live(topology)
         snapshots = snapshots_of(inventory)
         find(topology, snapshots, name)
-        with reporter.stage("restore"), keeping_erasures(inventory, reporter.progress):
+        with (
+            reporter.stage("restore"),
+            closing(hbase_of(inventory, MARK_TIMEOUT_S, keep_silent=True)) as hbase,
+            restores.marked(hbase),
+            keeping_erasures(inventory, reporter.progress),
+        ):
             try:
                 previous = snapshots.restore(name)
             except PrimetimeError as error:

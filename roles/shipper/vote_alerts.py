@@ -63,6 +63,8 @@ _EMPTY_POLL = (
     f"(({POLLS} == 0 or {_NO_EVENT}) and on (show, poll) {POLL} offset $window and on (show) {incidents.HAS_BEGUN}"
     " unless on (show) last_over_time(ALERTS{alertname='VotesNotAccepted'}[15s]))"  # that page has the reason
 )
+_GAP = "primetime_collector_poll_count_gap"
+_LASTING_GAP = f"({_GAP} and on (show, poll) {_GAP} offset $window)"  # most repairs take seconds
 
 VOTES_NOT_STORED = Alert(
     name="VotesNotStored",
@@ -85,7 +87,8 @@ VOTES_NOT_STORED = Alert(
 VOTES_NOT_COUNTED = Alert(
     name="VotesNotCounted",
     expression=incidents.shows_on_air(
-        f"{_FAULTY_POLL} or {_EMPTY_POLL}", f"{_stall_expression('VotesNotCounted', 'redis')} or {_NEW_GAPS}"
+        f"{_FAULTY_POLL} or {_EMPTY_POLL} or {_LASTING_GAP}",
+        f"{_stall_expression('VotesNotCounted', 'redis')} or {_NEW_GAPS}",
     ),
     threshold=STALLED_S,
     reason=_STALLED_REASON,
@@ -99,6 +102,7 @@ VOTES_NOT_COUNTED = Alert(
         ("redis_memory_used_bytes / redis_memory_max_bytes > 0.98", "Redis on {{ .Labels.node }} is full"),
         ("redis_aof_last_write_status == 0", "Redis on {{ .Labels.node }} cannot write to its disk"),
         _waiting("redis", "Redis"),
+        (f"{_GAP} and on (show) {THIS_SHOW}", "the live counts wait for their repair from HBase"),
         (f"{_EMPTY_POLL} and on (show) {THIS_SHOW}", "the open poll has no valid vote"),
         otherwise="they wait in the spools",
     )

@@ -18,13 +18,14 @@ from primetime.ledger.shipped import check_shipped
 from primetime.shows.polls import lifecycle, results
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import Stores
-from primetime.storage.spool.directory import Spool
+from primetime.storage.spool.directory import ANSWERS_FILE, Spool
 from primetime.storage.tables import forgotten
 from tests.support.ledger_checks import surveying
 from tests.support.shipping import RECEIVED_MS, SHOW, MemoryHbase
 
 SPEC = PollSpec({"a": "Anna <b>", "b": "Ben", "1989": "1989", "1.50": "1.50", 'x,"y"': "Other"}, "Who wins?")
 OPENED_MS, CLOSED_MS = RECEIVED_MS + 1000, RECEIVED_MS + 5000
+MAX_GAPS = 6
 _numbers = itertools.count()
 
 
@@ -63,6 +64,7 @@ class Shipper:
     """The sinks and the publisher of one spool, stepped by hand."""
 
     def __init__(self, spool, hbase, server, spec=SPEC):
+        self._answers = spool / ANSWERS_FILE
         declared = spool / "declared.json"
         declared.write_text(json.dumps({"polls": {"final": vars(spec)}, "shows": [SHOW], "series": {}}))
         waits = {"redis": OtherSink(lambda _: False, grace_s=3600)}
@@ -75,6 +77,14 @@ class Shipper:
         for sink in sinks or (self.to_hbase, self.to_redis):
             while sink.step() + sink.step():
                 pass
+
+    def repair(self):
+        """Publish, and close one gap after the other, as the publisher's threads do."""
+        for _ in range(MAX_GAPS):
+            self.publish()
+            if "\ngap\t" not in self._answers.read_text():
+                return
+            self.publisher.repair_counts()
 
     def publish(self):
         for _ in range(2):  # the second round has the counts

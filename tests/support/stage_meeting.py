@@ -1,7 +1,7 @@
 """A live page with its real actions and polls, on a small cluster whose votes a test can count by itself.
 
-Redis is real, and HBase is in memory. Unlike a real cluster, its collector is its own shipper, it counts a vote in
-Redis without asking for the poll's window, and a burst arrives at once.
+Redis is real, and HBase is in memory. Unlike a real cluster, its collector is its own shipper, and a burst
+arrives at once.
 """
 
 import itertools
@@ -15,16 +15,18 @@ from types import SimpleNamespace
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.poll_spec import PollSpec
-from primetime.shows.polls import lifecycle, live_counts
+from primetime.shows.polls import lifecycle
 from primetime.shows.polls.stores import NoStore
 from primetime.stage import actions, poller, room, scale_actions
 from primetime.stage.cue_script import now_ms
 from primetime.stage.phone_votes import START_MS, Audience, vote_event
 from primetime.stage.poll_actions import with_poll_actions
-from primetime.storage.counts.encoding import encode_votes
+from primetime.storage.counts.client import script
+from primetime.storage.counts.encoding import encode
 from primetime.storage.hbase import HbaseUnavailable
 from primetime.storage.polls import in_redis
-from primetime.storage.polls.records import parse_polls
+from primetime.storage.polls.records import parse_polls, parse_windows
+from primetime.storage.spool.segment_stream import Move
 from primetime.workflows.control.session_state import announce_reset
 from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
@@ -190,8 +192,9 @@ class Meeting:
             self.accepted += [(at_ms, event["user"], event["data"]["choice"]) for event in events]
             self._spool += [(json.dumps(event).encode(), at_ms) for event in events]
             self.readings.total += len(events)
-            ballots = {event["user"]: f"{event['pos_ms']}:{event['id']}:{event['data']['choice']}" for event in events}
-            live_counts._cast(self.client, encode_votes(SHOW, "final", {(True, 1): ballots}))
+            move = Move("", "", [json.dumps(event).encode() for event in events], received_ms=at_ms)
+            windows = parse_windows(in_redis.read(self.client))
+            script(self.client)(keys=["position:meeting"], args=[encode(move, "meeting", 60, windows)])
             self._ship()
 
     def _ship(self):

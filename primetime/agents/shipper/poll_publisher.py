@@ -2,6 +2,7 @@
 
 It has its own process, and a thread for each store. So a store that hangs delays neither a lane nor the other store.
 It keeps the openings and closings that only Redis has until it has copied them to HBase, because Redis may lose data.
+A third thread repairs the live counts that have a gap.
 """
 
 from __future__ import annotations
@@ -13,18 +14,21 @@ from collections.abc import Callable, Iterator
 from datetime import date, timedelta
 from pathlib import Path
 from threading import Event, Lock, Thread
+from typing import NamedTuple
 from urllib.parse import quote
 
 import msgspec
 import redis
 
+from primetime.agents.shipper.count_repairer import CountRepairer
 from primetime.agents.shipper.poll_windows import RECORDS_FILE, UNSAVED
+from primetime.core.count_gaps import TIMES
 from primetime.core.files import read_json
 from primetime.core.poll_spec import PollSpec
-from primetime.storage.counts.encoding import vote_keys
+from primetime.storage.counts import basis
 from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.polls import in_hbase, in_redis, last_votes
-from primetime.storage.polls.records import Poll, Records, is_plain_mark, parse_polls, parse_tokens
+from primetime.storage.polls import in_hbase, in_redis, last_votes, restores
+from primetime.storage.polls.records import Poll, Records, is_plain_mark, latest_polls, parse_polls, parse_tokens
 from primetime.storage.spool.directory import ANSWERS_FILE
 
 log = logging.getLogger("shipper")
@@ -32,8 +36,8 @@ log = logging.getLogger("shipper")
 DECLARED_FILE = "polls.json"  # beside shipper.toml
 EVERY_S = 0.5
 RESCAN_S = 30.0  # a restore or an interrupted command changes HBase's records without their version
-LATEST_POLLS = 100  # of earlier broadcasts
 UNOPENED_MS = 600_000  # how long an unopened poll is reported after its last gain
+FRESH_MS = 2000  # an older state of a restore may be out of date, and is not passed on
 _EPOCH = date(1970, 1, 1)
 
 
@@ -57,6 +61,13 @@ class DeclaredPolls(msgspec.Struct):
                 yield f"{name}-{day:%Y%m%d}"
 
 
+class _Counts(NamedTuple):
+    """The live counts of a `poll`, as its records were when they were read."""
+
+    poll: Poll
+    reading: basis.Reading
+
+
 class Publisher:
     """Publishes the polls. It keeps each store's last answer, also across a restart."""
 
@@ -71,10 +82,13 @@ class Publisher:
         self._recorded: dict[tuple[str, str], Poll] = {}
         self._tokens: dict[str, str] = {}
         self._polls: list[Poll] = []
-        self._votes: dict[tuple[str, str], dict[str, int]] = {}
+        self._counts: dict[tuple[str, str], _Counts] = {}
+        self._repairer = CountRepairer(hbase.another(), client) if client else None
+        self._last_parse: tuple[list[Records], dict[tuple[str, str], Poll]] = [], {}
         self._gained_ms = last_votes.read(folder / ANSWERS_FILE)
         self._redis_version: str | None = None
         self._hbase_version = b""
+        self._restore_state = ""
         self._rescan_s = 0.0
         self._has_table = False
         self._redis_ms = self._hbase_ms = 0
@@ -86,7 +100,7 @@ class Publisher:
         def is_running() -> bool:
             return not stop.wait(EVERY_S) and os.getppid() == supervisor
 
-        tasks = (self.read_hbase, self.read_redis)
+        tasks = (self.read_hbase, self.read_redis, self.repair_counts)
         threads = [Thread(target=_repeat, args=(task, is_running), daemon=True) for task in tasks]
         for thread in threads:
             thread.start()
@@ -103,22 +117,22 @@ class Publisher:
             with self._unsaved_lock:
                 self._copies[UNSAVED] = dict(self._copies[UNSAVED].items() - unsaved.items())
         began_ms = _now_ms()
-        version = self._read_hbase_version()
+        version, self._restore_state = self._read_hbase_version()
         if version != self._hbase_version or time.monotonic() >= self._rescan_s:
             self._copies["hbase"] = in_hbase.read(self._hbase)
             self._hbase_version = version
             self._rescan_s = time.monotonic() + RESCAN_S
         self._hbase_ms = began_ms
 
-    def _read_hbase_version(self) -> bytes:
-        """Return the version of HBase's records, which is empty without the table.
+    def _read_hbase_version(self) -> tuple[bytes, str]:
+        """Return the version of HBase's records and the state of its last restore, which are empty without the table.
 
         Every shipper asks twice a second, so the table is looked up only at first and after an error.
         """
         had_table = self._has_table
         self._has_table = False
         if not had_table and not self._hbase.has_table(in_hbase.TABLE):
-            return b""
+            return b"", ""
         version = in_hbase.version(self._hbase)
         self._has_table = True
         return version
@@ -128,32 +142,66 @@ class Publisher:
             self._copies.pop("redis", None)
             return
         began_ms = _now_ms()
-        version = in_redis.version(self._client)
+        from_hbase = self._copies.get("hbase", {})  # first: an order reaches Redis before it reaches HBase
+        while True:
+            self._read_redis_records(self._client)
+            polls = self._unfinished_polls(from_hbase)
+            readings = basis.read(self._client, polls)
+            if readings.polls_version != self._redis_version:
+                continue
+            if not self._pass_on_restore(self._client, readings):
+                break
+        counts = {key: _Counts(poll, readings.polls[key]) for key, poll in zip(readings.polls, polls, strict=True)}
+        for key in counts.keys() & self._counts.keys():
+            self._note_gain(key, self._counts[key].reading, counts[key].reading, began_ms)
+        self._counts = counts
+        self._redis_ms = began_ms
+
+    def _note_gain(self, key: tuple[str, str], before: basis.Reading, now: basis.Reading, now_ms: int) -> None:
+        """A changed vote is a gain too. The votes that a repair casts are none, so their own time counts."""
+        if before.gap or now.gap:
+            self._gained_ms[key] = max(self._gained_ms.get(key, 0), now.last_ms)
+        elif any(count > before.votes.get(choice, 0) for choice, count in now.votes.items()):
+            self._gained_ms[key] = now_ms
+
+    def _read_redis_records(self, client: redis.Redis) -> None:
+        version = in_redis.version(client)
         if not version or version != self._redis_version:
-            records = in_redis.read(self._client)
+            records = in_redis.read(client)
             self._keep_new_marks(records)
             self._copies["redis"] = records
             self._redis_version = version
-        votes = self._read_tallies(self._client)
-        for key in votes.keys() & self._votes.keys():
-            before = self._votes[key]
-            if any(count > before.get(choice, 0) for choice, count in votes[key].items()):  # also a changed vote
-                self._gained_ms[key] = began_ms
-        self._votes = votes
-        self._redis_ms = began_ms
 
-    def _read_tallies(self, client: redis.Redis) -> dict[tuple[str, str], dict[str, int]]:
-        """Return the live votes by choice for each poll without a final result."""
-        polls = [poll for poll in self._polls if not poll.result]
-        pipeline = client.pipeline(transaction=False)
-        for poll in polls:
-            _, tally_key = vote_keys(poll.show, poll.name)
-            pipeline.hmget(tally_key, list(poll.spec.choices))
-        tallies = {}
-        for poll, replies in zip(polls, pipeline.execute(), strict=True):
-            counts = [int(reply or 0) for reply in replies]
-            tallies[poll.show, poll.name] = dict(zip(poll.spec.choices, counts, strict=True))
-        return tallies
+    def _unfinished_polls(self, from_hbase: Records) -> list[Poll]:
+        """Return the published polls without a final result, with the records that Redis has just given."""
+        copies = [self._copies["redis"], self._copies.get(UNSAVED, {}), from_hbase]
+        if copies != self._last_parse[0]:
+            self._last_parse = copies, parse_polls(copies[0] | copies[1] | copies[2])
+        recorded = self._last_parse[1]
+        polls = [recorded.get((poll.show, poll.name), poll) for poll in self._polls]
+        return [poll for poll in polls if not poll.result]
+
+    def _pass_on_restore(self, client: redis.Redis, readings: basis.Readings) -> bool:
+        """Tell Redis of a restore that it does not know of, and return whether there was one."""
+        state = self._restore_state
+        if state in ("", readings.present["restore"]) or _now_ms() > self._hbase_ms + FRESH_MS:
+            return False
+        basis.note_restore(client, state, is_running=state.startswith(restores.RUNNING))
+        return True
+
+    def repair_counts(self) -> None:
+        if self._repairer:
+            self._repairer.step([counts.poll for counts in self._counts.values() if counts.reading.gap])
+
+    def _reading_of(self, poll: Poll) -> basis.Reading | None:
+        """Return the last reading, unless the poll has been opened or corrected since. Redis may be down."""
+        counts = self._counts.get((poll.show, poll.name))
+        if not counts or poll.result:
+            return None
+        has_same_rules = basis.times_of_poll(counts.poll)["rules"] == basis.times_of_poll(poll)["rules"]
+        if has_same_rules and counts.poll.revision == poll.revision:
+            return counts.reading
+        return basis.Reading({}, TIMES)
 
     def _keep_new_marks(self, records: Records) -> None:
         """Note Redis' new marks for HBase. A known one is left out, so that a deleted show does not return."""
@@ -177,34 +225,37 @@ class Publisher:
             self._parsed = copies
         now_ms = _now_ms()
         declared = msgspec.json.decode(self._declared.read_bytes(), type=DeclaredPolls)
-        by_age = sorted(self._recorded.items(), key=lambda item: item[1].closed_ms or item[1].opened_ms or 0)
         current = {
             (show, name): self._recorded.get((show, name)) or Poll(show, name, spec)
             for show in declared.current_shows(now_ms)
             for name, spec in declared.polls.items()
         }
-        latest = dict(by_age[-LATEST_POLLS:])
+        latest = {(poll.show, poll.name): poll for poll in latest_polls(self._recorded)}
         self._polls = list((latest | current).values())
         lines = [f"token\t{digest}\t{show}\n" for digest, show in self._tokens.items()]
         read_ms = self._redis_ms or self._hbase_ms
-        lines += [answer_line(poll, self._votes.get((poll.show, poll.name)), read_ms, now_ms) for poll in self._polls]
-        lines += self._unopened_lines(now_ms)
+        for poll in self._polls:
+            lines += self._lines_of(poll, read_ms, now_ms)
         lines += self._last_vote_lines(now_ms)
         self._write(ANSWERS_FILE, "".join(lines).encode())
 
-    def _unopened_lines(self, now_ms: int) -> Iterator[str]:
-        """Yield a line for each declared poll that has lately gained votes, although nobody has opened it."""
-        for poll in self._polls:
-            until_ms = self._gained_ms.get((poll.show, poll.name), 0) + UNOPENED_MS
-            if not poll.marks and now_ms < until_ms:
-                votes = sum(self._votes.get((poll.show, poll.name), {}).values())
-                yield f"unopened\t{poll.show}\t{quote(poll.name)}\t{votes}\t{until_ms}\n"
+    def _lines_of(self, poll: Poll, read_ms: int, now_ms: int) -> Iterator[str]:
+        """Yield the answer, and a line for a gap, or for votes that have lately come although nobody has opened it."""
+        reading = self._reading_of(poll)
+        votes = reading.votes if reading and not reading.gap else None
+        yield answer_line(poll, votes, read_ms, now_ms)
+        name = f"{poll.show}\t{quote(poll.name)}"
+        if reading and reading.gap:
+            yield f"gap\t{name}\t{reading.gap}\n"
+        until_ms = self._gained_ms.get((poll.show, poll.name), 0) + UNOPENED_MS
+        if votes and not poll.marks and now_ms < until_ms:
+            yield f"unopened\t{name}\t{sum(votes.values())}\t{until_ms}\n"
 
     def _last_vote_lines(self, now_ms: int) -> Iterator[str]:
         """Yield a line for each open poll that may have votes. Those that this host has not seen follow the opening."""
         for poll in self._polls:
-            votes = self._votes.get((poll.show, poll.name))
-            if poll.state(now_ms) == "open" and (votes is None or any(votes.values())):
+            reading = self._reading_of(poll)
+            if poll.state(now_ms) == "open" and (not reading or reading.gap or any(reading.votes.values())):
                 voted_ms = max(self._gained_ms.get((poll.show, poll.name), 0), poll.opened_ms or 0)
                 yield last_votes.format_line(poll.show, poll.name, voted_ms)
 

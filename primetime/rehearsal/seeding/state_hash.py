@@ -19,6 +19,7 @@ import redis
 from primetime.core.event import SALTS, qualifier, row_key, rows_of_show, split_row_key
 from primetime.rehearsal.seeding import seed_events, seed_items
 from primetime.storage.counts.encoding import Ballot, vote_of
+from primetime.storage.counts.keys import is_bookkeeping
 from primetime.storage.hbase import Hbase
 from primetime.storage.warehouse.audiences import Suggestions
 
@@ -139,6 +140,7 @@ def beside(hbase: Hbase, client: redis.Redis | None, shows: Iterable[str]) -> di
         others["dead letters"] += name == b"event"
     for key in client.scan_iter(count=1000) if client else ():
         kind, show = [*str(key).split(":"), ""][:2]
-        if kind not in _OURS and not (kind in _OF_A_SHOW and show in known):
+        is_own = kind in _OURS or is_bookkeeping(str(key))
+        if not is_own and not (kind in _OF_A_SHOW and show in known):
             others["Redis keys"] += 1
     return {what: number for what, number in others.items() if number}

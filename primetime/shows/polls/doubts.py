@@ -60,8 +60,10 @@ def find_left_out(
     since_ms = _start_of_recent(broadcast, order.given_ms, until_ms)
     if live_votes == 0 or since_ms >= until_ms:
         return None
-    if HBASE not in stores.failures and not stores.needs_refill:
-        with suppress(PrimetimeError):
+    if HBASE not in stores.failures:
+        with suppress(PrimetimeError, redis.RedisError):
+            if live_votes:
+                live_counts.wait_for_hbase(stores, since_ms)
             return _find_stored(stores, poll, since_ms, until_ms)
     return LeftOut(f"up to {plural(live_votes, 'vote')}" if live_votes else "an unknown number of votes", since_ms)
 

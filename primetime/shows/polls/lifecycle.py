@@ -7,11 +7,10 @@ from datetime import UTC, tzinfo
 
 from primetime.core import identity, program
 from primetime.core.errors import UsageError
-from primetime.core.poll_spec import MAX_VOTES_PER_VIEWER, PollSpec
+from primetime.core.poll_spec import PollSpec
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.shows.polls.times import format_time
-from primetime.storage.counts.encoding import vote_keys
 from primetime.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
 
 
@@ -50,7 +49,7 @@ def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
     if is_decision or (poll.closed and not poll.opened_ms):
         _correct_time(stores, poll, OPENED, order)
     elif not poll.opened:
-        stores.save(_mark_records(stores, poll, OPENED, order), _live_keys(poll))
+        stores.save(_mark_records(stores, poll, OPENED, order))
     stores.sync()
     return stores.refreshed(poll)
 
@@ -61,7 +60,7 @@ def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
         _correct_time(stores, poll, CLOSED, order)
     elif not poll.closed:
         _require_close_after_open(poll, CLOSED, order)
-        stores.save(_mark_records(stores, poll, CLOSED, order), _live_keys(poll) if _lacks_places(poll) else ())
+        stores.save(_mark_records(stores, poll, CLOSED, order))
     return settle(stores, poll)
 
 
@@ -77,13 +76,13 @@ def open_again(stores: Stores, poll: Poll, spec: PollSpec, order: Order) -> Poll
     end = replace(order, at_ms=max(poll.window.opened_ms, min(order.at_ms, order.given_ms)))
     if poll.window.closed_ms > order.given_ms:
         records |= _mark_records(stores, poll, CLOSED, end, revision if poll.closed else 0)
-    stores.decide(poll, records, _live_keys(poll))
+    stores.decide(poll, records)
     return stores.refreshed(following)
 
 
 def complete_new_round(stores: Stores, poll: Poll) -> Poll:
-    """Give Redis a round that only HBase may have so far. Its live counts then start from zero."""
-    stores.sync(_live_keys(poll))
+    """Give Redis a round that only HBase may have so far."""
+    stores.sync()
     return poll
 
 
@@ -112,10 +111,8 @@ def _correct_time(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
             hint=f"begin a new round with {program.command('poll', 'open', stores.argument, poll.name, '--again')}",
         )
     _require_close_after_open(poll, kind, order)
-    is_live = poll.round == stores.poll(poll.name, poll.spec).round
-    moves_votes = kind == OPENED or _lacks_places(poll) or min(poll.window.closed_ms, order.at_ms) < order.given_ms
     records = _mark_records(stores, poll, kind, order, stores.next_revision(poll))
-    stores.decide(poll, records, _live_keys(poll) if is_live and moves_votes else ())
+    stores.decide(poll, records)
 
 
 def window_after(poll: Poll, kind: str, order: Order) -> tuple[int, int]:
@@ -139,14 +136,3 @@ def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision:
     grace = kind == CLOSED and not order.is_stated and order.at_ms > order.given_ms
     mark = Mark(order.at_ms, poll.spec, by, clocks.off_ms, order.given_ms, revision, unread, clocks.tokens, grace)
     return poll.record(f"{kind}-{mark.at_ms}{f'-{revision}' if revision else ''}", mark)
-
-
-def _lacks_places(poll: Poll) -> bool:
-    """Whether the live counts have one vote of each viewer instead of several. Only a mark tells shippers more."""
-    return not poll.marks and poll.spec.votes_per_viewer > 1
-
-
-def _live_keys(poll: Poll) -> list[str]:
-    places = range(1, MAX_VOTES_PER_VIEWER + 1)  # an earlier round may have had more than this one
-    pairs = (vote_keys(poll.show, poll.name, verified, place) for verified in (True, False) for place in places)
-    return sorted({key for pair in pairs for key in pair})

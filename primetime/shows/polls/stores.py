@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from contextvars import copy_context
@@ -15,7 +15,17 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.poll_spec import PollSpec
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.polls.records import REVISION, Poll, Records, parse_polls, record, split_key
+from primetime.storage.polls.records import (
+    CLOSED,
+    OPENED,
+    REVISION,
+    Mark,
+    Poll,
+    Records,
+    parse_polls,
+    record,
+    split_key,
+)
 
 HBASE, REDIS = "HBase", "Redis"
 _HIDDEN_RECORD_ERROR = "the record is hidden by a deletion: this machine's clock is behind"
@@ -47,7 +57,6 @@ class Stores:
         self._runs_beside = runs_beside
         self.failures: dict[str, str] = {}
         self.copies: dict[str, Records] = {}  # of the stores that could be read
-        self.needs_refill = False  # live counts were deleted, or followed other times
 
     @cached_property
     def hbase(self) -> Hbase:
@@ -94,7 +103,7 @@ class Stores:
         if HBASE in self.failures:
             raise NoStore(f"a correction or a new round needs HBase ({self.failures[HBASE]})", hint="start it")
 
-    def decide(self, poll: Poll, new: Records, obsolete_keys: Sequence[str] = ()) -> None:
+    def decide(self, poll: Poll, new: Records) -> None:
         """Add records as the poll's next revision. Raises Conflict if that exists by now, and NoStore."""
         claim = record(poll.show, poll.name, f"{REVISION}-{self.next_revision(poll)}", secrets.token_hex(8))
         [(key, own)] = claim.items()
@@ -107,12 +116,11 @@ class Stores:
         self.require_hbase()
         if self.copies[HBASE].get(key) != own:
             raise Conflict("another command has changed the poll meanwhile", hint="look at it with poll result")
-        self.save(new, obsolete_keys)
-        self.needs_refill |= bool(obsolete_keys)
+        self.save(new)
 
-    def sync(self, obsolete_keys: Sequence[str] = ()) -> None:
-        """Copy the records that only one store has. If Redis lacked some, its `obsolete_keys` are deleted."""
-        self.save({}, obsolete_keys)
+    def sync(self) -> None:
+        """Copy the records that only one store has."""
+        self.save({})
 
     def load(self) -> None:
         """Read both stores at once. Raises NoStore."""
@@ -126,12 +134,12 @@ class Stores:
                 self.copies[REDIS] = of_redis.result()
         self._require_any_store()
 
-    def save(self, new: Records, obsolete_keys: Sequence[str] = ()) -> None:
+    def save(self, new: Records) -> None:
         """Add records, and copy those that only one store has. Raises NoStore if no store has taken `new`."""
         records = new | self.records
         if self.client and (missing := self._missing(REDIS, records)):  # first: the live counts must know in time
             with self.recording_failure(REDIS):
-                self.needs_refill |= in_redis.add(self.client, missing, obsolete_keys)
+                in_redis.add(self.client, missing, _orders_in(new, records))
                 self.copies[REDIS] |= missing
         if missing := self._missing(HBASE, records):
             with self.recording_failure(HBASE):
@@ -166,3 +174,18 @@ class Stores:
         if not self.copies.keys() - self.failures.keys():
             causes = "; ".join(f"{store}: {cause}" for store, cause in self.failures.items())
             raise NoStore(f"no store for polls answers ({causes})", hint="start one, then run the command again")
+
+
+def _orders_in(new: Records, records: Records) -> list[tuple[Poll, str, Mark]]:
+    """The `new` marks that have moved the window of a poll's latest round. An opening includes its closing."""
+    latest = parse_polls(records)
+    orders = []
+    for key, added in parse_polls(new).items():
+        poll = latest[key]
+        if poll.round != added.round or poll.result:
+            continue
+        if added.opened and added.opened == poll.opened:
+            orders.append((poll, OPENED, added.opened))
+        elif added.closed and added.closed == poll.closed:
+            orders.append((poll, CLOSED, added.closed))
+    return orders

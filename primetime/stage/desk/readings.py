@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import redis
 
@@ -16,8 +16,9 @@ from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import extensions
-from primetime.shows.polls import cluster_stores, live_counts
+from primetime.shows.polls import cluster_stores
 from primetime.shows.polls.stores import REDIS, Stores
+from primetime.storage.counts import basis
 from primetime.storage.polls.records import Poll, parse_polls
 from primetime.topology import as_running, read_file
 from primetime.topology.shows import schedule
@@ -34,11 +35,12 @@ WATCHED_S = 15.0  # after a browser's last request
 
 @dataclass(frozen=True)
 class Polls:
-    """The latest round of each poll. `live` lacks the polls that Redis has not answered for."""
+    """The latest round of each poll. `live` lacks the polls that Redis has not answered for, and those in `gaps`."""
 
     polls: dict[str, Poll]
     live: dict[str, dict[str, int]]
     failures: dict[str, str]  # store → cause
+    gaps: dict[str, str] = field(default_factory=dict)  # poll → a label of core/count_gaps.py
 
 
 class Reading[T]:
@@ -137,12 +139,21 @@ class Readings:
         self.inventory = live(self.topology)
 
     def _read_polls(self) -> Polls:
+        """An order between the reading of the records and that of the counts looks like a gap, so look again."""
+        polls = self._read_stores()
+        known_gaps = self.polls.last.gaps if self.polls.last else {}
+        return self._read_stores() if polls.gaps.keys() - known_gaps.keys() else polls
+
+    def _read_stores(self) -> Polls:
         inventory = self.inventory
         polls = {name: Poll(self.show, name, spec) for name, spec in inventory.topology.poll_specs.items()}
         stores = self._connected(inventory)
         stores.load()
         polls |= {poll.name: poll for poll in parse_polls(stores.records).values()}
-        return Polls(polls, _read_live(stores, polls), stores.failures)
+        readings = _read_live(stores, polls)
+        votes = {name: reading.votes for name, reading in readings.items() if not reading.gap}
+        gaps = {name: reading.gap for name, reading in readings.items() if reading.gap}
+        return Polls(polls, votes, stores.failures, gaps)
 
     def _connected(self, inventory: Inventory) -> Stores:
         """The same connections until a store fails or the hosts change. A new one may wait for a silent host."""
@@ -159,8 +170,9 @@ class Readings:
             stores.close()
 
 
-def _read_live(stores: Stores, polls: dict[str, Poll]) -> dict[str, dict[str, int]]:
+def _read_live(stores: Stores, polls: dict[str, Poll]) -> dict[str, basis.Reading]:
     if stores.client and REDIS not in stores.failures:
         with suppress(PrimetimeError, redis.RedisError):
-            return live_counts.read_all(stores.client, [poll for poll in polls.values() if not poll.result])
+            readings = basis.read(stores.client, [poll for poll in polls.values() if not poll.result])
+            return {name: reading for (_, name), reading in readings.polls.items()}
     return {}

@@ -35,6 +35,8 @@ def state(readings: Readings, link: Link, orders: list[Order]) -> dict[str, Any]
     read = current or readings.polls.last
     live = current.live if current else {}
     polls = [_poll(poll, live.get(name), link, orders) for name, poll in read.polls.items()] if read else None
+    for poll in polls or ():
+        poll["gap"] = current.gaps.get(poll["name"]) if current else None
     problems = [readings.hosts.problem, readings.polls.problem]
     problems += [masked(f"{store}: {cause}") for store, cause in current.failures.items()] if current else []
     questions = [(order.wish.poll, order.question) for order in orders]

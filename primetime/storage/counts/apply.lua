@@ -4,6 +4,7 @@
 -- Returns {1, '', events counted, duplicates}, or {0, current position} on a mismatch, or {2, ''} while the fence is
 -- held to compare the counts with HBase (primetime/ledger/reconcile.py). In that case the caller retries.
 -- Returns {3, ''} if a poll was opened or closed since the batch was prepared.
+-- The batch of a repair has an `owner` instead of a position, and gets {0, ''} if the repair was overtaken.
 
 local call, unpack, find, sub = redis.call, unpack, string.find, string.sub
 local batch = cjson.decode(ARGV[1])
@@ -13,9 +14,17 @@ local ID_LENGTH, BUCKETS = 26, 1024 -- as in primetime/core/event.py
 if call('EXISTS', 'fence') == 1 then
   return {2, ''}
 end
-local position = call('GET', KEYS[1]) or ''
-if position ~= batch.from then
-  return {0, position}
+if batch.owner then
+  for _, basis in ipairs(batch.bases) do
+    if call('HMGET', basis.key, 'owner')[1] ~= batch.owner then
+      return {0, ''}
+    end
+  end
+else
+  local position = call('GET', KEYS[1]) or ''
+  if position ~= batch.from then
+    return {0, position}
+  end
 end
 if batch.polls_version then
   local stored = redis.pcall('HMGET', 'polls', 'version') -- a project's copy of users.acl may not permit this key
@@ -161,8 +170,20 @@ local function cast(poll, first, last)
   move_tally(poll.tally, moves)
 end
 
+-- Votes that were taken or left out by other times than the counts so far leave a gap.
+for _, basis in ipairs(batch.bases) do
+  local rules, closed_ms, last_ms = unpack(call('HMGET', basis.key, 'rules', 'closed_ms', 'last_ms'))
+  if (rules or '') ~= basis.rules or (closed_ms or '') ~= basis.closed_ms then
+    call('HSET', basis.key, 'gap', 'times')
+    call('HDEL', basis.key, 'owner')
+  end
+  if tonumber(batch.last_ms) > tonumber(last_ms or 0) then
+    call('HSET', basis.key, 'last_ms', batch.last_ms)
+  end
+end
+
 for _, poll in ipairs(batch.polls) do
-  if call('EXISTS', poll.past) == 0 then -- without its ballots, a past show would count a viewer twice
+  if batch.owner or call('EXISTS', poll.past) == 0 then -- without its ballots, a past show would count a viewer twice
     for first = 1, #poll.users, CHUNK do
       cast(poll, first, math.min(first + CHUNK - 1, #poll.users))
     end
@@ -171,6 +192,9 @@ end
 
 if batch.gap then
   call('HSET', batch.gap.key, batch.gap.from, batch.gap.to)
+  call('HSET', 'tally:/upsets', 'losses', batch.gap.name)
 end
-call('SET', KEYS[1], batch.to)
+if not batch.owner then
+  call('SET', KEYS[1], batch.to)
+end
 return {1, '', #batch.members - repeated, repeated}

@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 import time
 from collections.abc import Callable, Iterator, Sequence
-from importlib import resources
 from typing import Any
 
 import redis
@@ -17,6 +16,7 @@ from redis.sentinel import MasterNotFoundError, Sentinel, SentinelManagedConnect
 from primetime.core import connections
 from primetime.core.waiting import pause, stretch
 from primetime.storage import REDIS_PRIMARY
+from primetime.storage.counts.scripts import script_text
 from primetime.storage.spool.segment_stream import QUARTER_MS
 
 RETENTION_S = 2 * QUARTER_MS // 1000  # a client may send an event again until the end of the next quarter of an hour
@@ -171,6 +171,6 @@ def through_sentinels(
     return client
 
 
-def script(client: redis.Redis) -> Any:
-    """Register apply.lua. Call the result with the key of a position and a batch from encoding.py."""
-    return client.register_script(resources.files(__package__).joinpath("apply.lua").read_text())
+def script(client: redis.Redis, name: str = "apply.lua") -> Any:
+    """Register a script. Call that of apply.lua with the key of a position and a batch from encoding.py."""
+    return client.register_script(script_text(name))

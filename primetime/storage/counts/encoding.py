@@ -5,7 +5,9 @@ All work that needs no data from Redis is done here, because Redis has one core 
 
 from __future__ import annotations
 
+import secrets
 from collections import Counter
+from collections.abc import Collection, Iterable
 from itertools import chain, compress
 from typing import Any
 
@@ -30,11 +32,12 @@ from primetime.storage.classify import (
     stated_round,
 )
 from primetime.storage.counts import past
+from primetime.storage.counts.basis import times_of
+from primetime.storage.counts.keys import basis_key, vote_keys
 from primetime.storage.polls.records import Windows
 from primetime.storage.spool.segment_stream import Move
 
 CHUNK_EVENTS = 250  # events parsed together: more do not fit in the CPU cache
-UNVERIFIED = "/unverified"  # suffix of the show's name in the keys of votes without a valid token
 _BUCKETS = [str(number) for number in range(1 << BUCKET_BITS)]  # Lua would format each number with printf
 
 Ballot = tuple[int, str, str]  # pos_ms, id, choice: the highest ballot of a user and place wins
@@ -65,6 +68,11 @@ class Polls(dict[tuple[str, str, int], dict[str, str]]):
     def is_earlier_round(self, show: str, poll: str, poll_round: object) -> bool:
         window = self.windows.get((show, poll))
         return window is not None and window.is_earlier_round(poll_round)
+
+    def named(self) -> set[tuple[str, str]]:
+        """Return the polls that have got a vote, also one that came too early or too late."""
+        left_out = (key for key in self.faults if key[2] != "malformed")
+        return {(show, poll) for show, poll, _ in chain(self, left_out)}
 
     def valid_choices(self, show: str, poll: str) -> frozenset[str] | None:
         """Return the choices that count at this time. None means any: the poll was neither opened nor closed."""
@@ -104,13 +112,26 @@ def encode(
         batch["max_ids"] = max_ids
     if move.gap:
         batch["gap"] = {"key": f"gap:{source}", "from": move.start or "1:0", "to": move.end}
+        batch["gap"]["name"] = secrets.token_hex(8)
     return orjson.dumps(batch)
 
 
-def encode_votes(show: str, poll: str, votes: dict[tuple[bool, int], dict[str, str]]) -> bytes:
-    """Return an argument of apply.lua that counts no event. `votes`: (whether verified, place) → user → ballot."""
-    polls = [_ballots(show, poll, place, ballots, verified) for (verified, place), ballots in votes.items()]
-    return orjson.dumps({"members": [], "fields": [], "polls": polls, "from": "", "to": ""})
+def encode_repair(move: Move, show: str, names: Collection[str], windows: Windows, owner: str) -> bytes:
+    """Return an argument of apply.lua that casts the votes for these polls, and counts no event."""
+    ballots = []
+    for events, verified in ((move.events, True), (move.unverified, False)):
+        polls = Polls(windows, move.received_ms)
+        _digest_events(events, _Fields(), polls)
+        ballots += [_ballots(*key, votes, verified) for key, votes in polls.items() if votes and key[1] in names]
+    bases = _bases(move, [(show, name) for name in names], windows)
+    return orjson.dumps({"members": [], "fields": [], "polls": ballots, **bases, "owner": owner})
+
+
+def _bases(move: Move, polls: Iterable[tuple[str, str]], windows: Windows) -> dict[str, Any]:
+    """Return the times by which the votes for these polls were taken or left out, and the move's latest time."""
+    last_ms = max((received_ms for received_ms, _, _ in move.receipts), default=move.received_ms)
+    bases = [{"key": basis_key(*poll), **times_of(windows.get(poll))} for poll in polls]
+    return {"bases": bases, "last_ms": str(last_ms)}
 
 
 class _Fields(dict[tuple[str, int, Any], int]):
@@ -170,6 +191,7 @@ def _counts(move: Move, windows: Windows, outcomes: Outcomes | None) -> dict[str
         "field_of": field_of,
         "fields": field_counts,
         "polls": ballots,
+        **_bases(move, polls.named() | unverified_polls.named(), windows),
     }
 
 
@@ -296,20 +318,6 @@ def _add_vote(polls: Polls, show: str, poll: str, user: str, ballot: Ballot, sta
         pos_ms, event_id, choice = votes[user].split(":", 2)
         ballot = max(ballot, (int(pos_ms), event_id, choice))
     votes[user] = "{}:{}:{}".format(*ballot)
-
-
-def vote_keys(show: str, poll: str, verified: bool = True, place: int = 1) -> tuple[str, str]:
-    """Return the keys of a place's vote hash and of the poll's tally. No show has a slash in its name."""
-    scope = show if verified else show + UNVERIFIED
-    place_suffix = f"/{place}" if place > 1 else ""
-    return f"vote:{scope}{place_suffix}:{poll}", f"tally:{scope}:{poll}"
-
-
-def parse_vote_key(key: str) -> tuple[str, str, bool, int]:
-    """Return the arguments of `vote_keys` for the key of a vote hash."""
-    _, scope, poll = key.split(":", 2)
-    show, _, place = scope.replace(UNVERIFIED, "").partition("/")
-    return show, poll, UNVERIFIED not in scope, int(place or 1)
 
 
 def _ballots(show: str, poll: str, place: int, votes: dict[str, str], verified: bool) -> dict[str, Any]:

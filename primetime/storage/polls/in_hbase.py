@@ -18,6 +18,7 @@ _RECORD = "poll:"
 _BALLOTS = "ballots:"
 
 _VERSION = b"version"  # a row, and its cell
+_RESTORE = b"restore"  # another cell of that row
 
 
 def read(hbase: Hbase, show: str = "") -> Records:
@@ -51,9 +52,14 @@ def add_unless(hbase: Hbase, records: Records, key: str) -> None:
     announce_change(hbase)
 
 
-def version(hbase: Hbase) -> bytes:
-    """Return a value that changes after the records have changed. The table must exist."""
-    return hbase.get(TABLE, _VERSION).get(_VERSION, b"")
+def version(hbase: Hbase) -> tuple[bytes, str]:
+    """Return a value that changes after the records have, and the state of the last restore. The table must exist."""
+    cells = hbase.get(TABLE, _VERSION)
+    return cells.get(_VERSION, b""), cells.get(_RESTORE, b"").decode()
+
+
+def set_restore_state(hbase: Hbase, state: str) -> None:
+    hbase.put(TABLE, {_VERSION: [(_RESTORE, state.encode(), 1)]})
 
 
 def announce_change(hbase: Hbase) -> None:

@@ -7,7 +7,8 @@ import secrets
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from primetime.storage.polls.records import Records
+from primetime.storage.counts import basis
+from primetime.storage.polls.records import Mark, Poll, Records
 
 if TYPE_CHECKING:
     import redis
@@ -33,15 +34,14 @@ def version(client: redis.Redis) -> str:
     return str(client.hmget(KEY, [VERSION])[0] or "")
 
 
-def add(client: redis.Redis, records: Records, obsolete_keys: Sequence[str] = ()) -> bool:
-    """Store records and delete other keys, in one transaction. Returns whether any of these keys existed."""
+def add(client: redis.Redis, records: Records, orders: Sequence[tuple[Poll, str, Mark]] = ()) -> None:
+    """Store records. In the same transaction, the live counts follow `orders`: (poll, kind, its new mark)."""
     with client.pipeline() as transaction:
         for key, text in {**records, VERSION: secrets.token_hex(8)}.items():
             transaction.hset(KEY, key, text)
-        if obsolete_keys:
-            transaction.unlink(*obsolete_keys)
-        replies = transaction.execute()
-        return bool(obsolete_keys and replies[-1])  # the last reply counts the unlinked keys
+        for order in orders:
+            basis.queue_order(transaction, *order)
+        transaction.execute()
 
 
 def remove_show(client: redis.Redis, show: str) -> None:

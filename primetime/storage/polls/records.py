@@ -16,6 +16,7 @@ import msgspec
 from primetime.core.poll_spec import AFTER_CLOSE, LIVE, PollSpec
 
 NEVER_MS = 1 << 62
+LATEST_POLLS = 100
 
 # Kinds of records.
 OPENED = "opened"
@@ -344,6 +345,12 @@ def _parse_round(texts: list[tuple[str, str]]) -> tuple[Marks, FinalResult | Non
     marks = [(kind, msgspec.json.decode(text, type=Mark)) for kind, text in texts]
     marks.sort(key=lambda pair: (pair[1].revision, -pair[1].at_ms))  # the highest revision and earliest time go last
     return tuple(marks), None
+
+
+def latest_polls(polls: Mapping[tuple[str, str], Poll]) -> list[Poll]:
+    """Return the polls that shippers publish and repair, besides those of current shows."""
+    by_age = sorted(polls.values(), key=lambda poll: poll.closed_ms or poll.opened_ms or 0)
+    return by_age[-LATEST_POLLS:]
 
 
 def parse_windows(records: Records) -> Windows:

@@ -90,7 +90,7 @@ class Counts:
         if time.monotonic() > self._scanned_s + POLLS_EVERY_S:
             current = series.current_shows(self._topology, datetime.now(UTC))
             self._shows = list(dict.fromkeys([*self._shows, *current]))  # none leaves, or the total would fall
-            scanned = map(str, client.scan_iter("tally:*", count=1000))
+            scanned = map(str, client.scan_iter("tally:*:*", count=1000))
             known = {key: self._choices(key) for key in sorted(scanned)}
             self._keys = {key: choices for key, choices in known.items() if choices}
             self._scanned_s = time.monotonic()

@@ -75,6 +75,7 @@ WRONG_KEY = NO_GAIN | dict.fromkeys(
 EXPIRED = collector("show_refusals_total", show="quiz", reason="ended")
 OFF_AIR = {START: f"86400x{STEPS}"}
 REDIS_GAPS = 'redis_keys_count{job="redis_exporter",key="gap:*",node="redis-1"}'
+COUNT_GAP = collector("poll_count_gap", show="quiz", poll="final", reason="times")
 DEAD_REGIONSERVER = 'server_num_dead_region_servers{job="hbase_master",node="master-1"}'
 
 
@@ -170,6 +171,10 @@ SCENARIOS = {
         "counted", silent(probe("redis", "redis-1")) | stalled("redis"), "redis on redis-1 does not answer", "redis-1"
     ),
     "Redis has lost counts": outcome("counted", {REDIS_GAPS: changes(0, 1)}, "Redis on redis-1 has missed events"),
+    "a repair of live counts takes long": outcome(
+        "counted", {COUNT_GAP: changes("_", 1)}, "the live counts wait for their repair from HBase"
+    ),
+    "live counts are repaired within seconds": Scenario({COUNT_GAP: "_x24 1x3 stale"}),
     "Redis lacks counts of an earlier show": Scenario({REDIS_GAPS: ONE}),
     "the app names another poll": outcome(
         "counted",

@@ -147,6 +147,12 @@ def test_a_poll_that_nobody_has_opened_is_named_and_passes_the_check(cluster):
     assert json.loads(cluster.run("--json")[1])["unopened_polls"] == [{"show": "quiz", "poll": "jury", "votes": 940}]
 
 
+def test_a_gap_in_the_live_counts_fails_the_check_with_its_reason(cluster):
+    cluster.collector += 'primetime_collector_poll_count_gap{show="quiz",poll="jury",reason="loss"} 1\n'
+    assert cluster.run("--check")[0] == 3
+    assert "poll jury of quiz has no live counts, because Redis has missed votes" in " ".join(cluster.printed.split())
+
+
 def test_a_trial_vote_is_no_forgotten_poll(cluster):
     cluster.collector += 'primetime_collector_unopened_poll_votes{show="drill",poll="jury"} 1\n'
     assert cluster.run()[0] == 0 and "is not open" not in cluster.printed

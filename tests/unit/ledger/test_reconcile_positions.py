@@ -4,6 +4,7 @@ import pytest
 
 from primetime.ledger import reconcile
 from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.storage.counts import catch_up
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import DONE, OPEN, Row
 
@@ -14,7 +15,7 @@ from primetime.storage.tables.ledger import DONE, OPEN, Row
 )
 def test_hbase_must_have_all_that_redis_has_counted_and_the_spool_still_has(state, removed, last, beyond):
     rows = {SegmentId("s", 1): Row(state, bytes=50)}
-    assert [reconcile._late_sources(rows, {"s": position}, {"s": removed}) for position in (last, beyond)] == [
+    assert [catch_up.late_sources(rows, {"s": position}, {"s": removed}) for position in (last, beyond)] == [
         [],
         ["s"],
     ]

@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 
 from primetime.storage.classify import select
-from primetime.storage.counts.encoding import Outcomes, encode, encode_votes
+from primetime.storage.counts.encoding import Outcomes, encode
 from primetime.storage.polls.records import Window
 from primetime.storage.spool.segment_stream import Move
 from tests.support.polls import ballot
@@ -94,8 +94,10 @@ def test_a_vote_outside_the_window_counts_only_while_the_poll_has_none(cast, at_
 
 
 def test_an_unverified_ballot_has_its_own_keys_and_names_the_verified_ones():
-    [poll] = json.loads(encode_votes("quiz", "top", {(False, 2): {"ann": "1:id:a"}}))["polls"]
-    assert (poll["vote"], poll["other"]) == ("vote:quiz/unverified/2:top", ["vote:quiz/2:top", "tally:quiz:top"])
+    move = Move("", "1:0", unverified=[ballot("ann", "a", poll="top", place=2)], received_ms=500)
+    [poll] = json.loads(encode(move, "source", 1, WINDOWS))["polls"]
+    assert poll["vote"] == f"vote:{SHOW}/unverified/2:top"
+    assert poll["other"] == [f"vote:{SHOW}/2:top", f"tally:{SHOW}:top"]
 
 
 def test_the_same_poll_of_the_next_show_has_its_own_ballots(cast):

@@ -12,6 +12,7 @@ import redis
 
 from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.storage.counts.client import Login, connect
+from primetime.storage.counts.keys import is_bookkeeping
 from primetime.storage.spool.directory import SegmentId, Spool
 from primetime.storage.spool.segment_stream import QUARTER_MS
 from tests.support.servers.redis_server import RedisServer
@@ -68,6 +69,8 @@ def counts(client: redis.Redis) -> dict[str, Any]:
     """Everything that a viewer of the counts can see."""
     found: dict[str, Any] = {}
     for key in client.scan_iter():
+        if is_bookkeeping(key):
+            continue
         if key.startswith(("count:", "vote:", "tally:")):
             found[key] = client.hgetall(key)
         elif key.startswith("total:"):

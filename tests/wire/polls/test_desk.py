@@ -27,7 +27,7 @@ from primetime.topology import load
 from tests.support.desk import DeskStudio, Person
 from tests.support.docs.shown_output import assert_shown
 from tests.support.poll_studio import instant
-from tests.support.polls import ballot, recount
+from tests.support.polls import Shipper, ballot, recount
 from tests.support.viewers import viewer
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
@@ -265,6 +265,19 @@ def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(st
     monkeypatch.setattr(in_hbase, "read", Mock(side_effect=HbaseUnavailable("the gateway does not answer")))
     wait_for(lambda: "no store for polls answers" in str(anna.state()["problems"]), "the desk names the outage")
     assert anna.poll()["actions"] and not anna.state()["are_polls_current"]
+
+
+def test_after_a_round_without_redis_a_watcher_reads_why_there_is_no_live_count(studio, anna):
+    studio.order(anna, "open")
+    studio.vote(ann="a", bob="a")
+    studio.server.kill()
+    assert studio.poll("open", "--again", "--yes").code == 0
+    studio.server.start()
+    studio.vote(cyd="b")
+    watcher = studio.link("--watcher", "Will")
+    watcher.sees(round=2, total=None, gap="times")
+    Shipper(studio.members["collector-1"].spool, studio.hbase, studio.server).repair()
+    watcher.sees(round=2, total=1, gap=None)
 
 
 @pytest.fixture

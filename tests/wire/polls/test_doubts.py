@@ -8,7 +8,9 @@ import pytest
 from primetime.ledger import redis_progress
 from primetime.shows.polls import doubts
 from primetime.shows.polls.ballots import Sample
+from primetime.shows.polls.times import utc
 from primetime.storage.polls.records import Tally
+from primetime.workflows import polls
 from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 from tests.support.viewers import viewer
@@ -93,27 +95,24 @@ def test_a_large_late_opening_projects_from_a_sample_and_still_keeps_all(studio,
     assert studio.live() == {"b": 400}
 
 
-def test_an_opening_without_hbase_leaves_a_gap_until_the_counts_are_filled(studio):
+def test_an_opening_without_hbase_has_live_counts_at_once(studio):
     vote(studio, "b", range(40))
     studio.hbase.down = True
     done = studio.poll("open")
     studio.hbase.down = False
     assert "leaves out up to 40 votes" in done.text
-    [gap] = redis_progress.read(studio.server.client("controller")).gaps
-    assert f"{studio.show}:final" in str(gap) and "ledger reconcile" in str(gap)
+    assert studio.live() == {} and not redis_progress.find_poll_gaps(studio.server.client("controller"), {})
     undo(studio, done, "to keep them")
     assert studio.live() == {"b": 40}
-    assert not redis_progress.read(studio.server.client("controller")).gaps
 
 
-def test_such_a_gap_does_not_affect_the_result(studio):
+def test_a_gap_in_the_live_counts_does_not_affect_the_result(studio, monkeypatch):
     vote(studio, "b", range(40))
-    studio.hbase.down = True
-    studio.poll("open")
-    studio.hbase.down = False
+    monkeypatch.setattr(polls.live_counts, "follow_order", lambda *_: None)
+    studio.poll("open", "--at", utc(instant()))
     vote(studio, "a", range(5))
     studio.poll("close")
-    assert "not counted" in studio.run("ledger").text
+    assert f"poll:{studio.show}:final" in studio.run("ledger").text
     done = studio.poll("result", "--yes")  # the early votes could decide
     assert (done.code, done.data["votes"]) == (0, {"a": 5, "b": 0})
 

@@ -89,7 +89,7 @@ function order(given, note) {
   return lines
 }
 
-function counts({ state, choices, total }) {
+function counts({ state, choices, total, gap }) {
   const isShown = total !== null && state !== "unopened"
   const rows = choices.map(({ label, votes }) => {
     const share = isShown && total ? votes / total : 0
@@ -99,7 +99,8 @@ function counts({ state, choices, total }) {
     return row
   })
   if (state === "unopened") return total ? [...rows, element("p", "total bad", t("desk.early", { count: total }))] : rows
-  const sum = total === null ? t("desk.no_live_count") : t(state === "final" ? "desk.counted" : "desk.live_count", { count: total })
+  const absence = gap ? `desk.gap_${gap}` : "desk.no_live_count"
+  const sum = total === null ? t(absence) : t(state === "final" ? "desk.counted" : "desk.live_count", { count: total })
   return [...rows, element("p", "total", sum)]
 }
 

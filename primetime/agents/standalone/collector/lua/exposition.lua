@@ -89,6 +89,15 @@ local function unopened_polls(lines)
     end
 end
 
+local function count_gaps(lines)
+    local gaps = polls.gaps()
+    if #gaps == 0 then return end
+    family(lines, "poll_count_gap", "gauge", "1 for each poll that has no live counts until they are repaired.")
+    for _, poll in ipairs(gaps) do
+        sample(lines, ('poll_count_gap{%s,reason="%s"}'):format(poll_labels(poll), poll.reason), 1)
+    end
+end
+
 -- A calendar may have hundreds of shows, so only those in use have zeros for their refusals.
 local function declared_shows(lines, open)
     local in_use, refusals = {}, {}
@@ -187,6 +196,7 @@ function M.get()
     local open = polls.open()
     open_polls(lines, open)
     unopened_polls(lines)
+    count_gaps(lines)
     declared_shows(lines, open)
     writing(lines)
     spool(lines)

@@ -19,7 +19,7 @@ local HIDDEN = "}" -- the rest of an empty public answer
 
 local digest = ffi.new("unsigned char[32]")
 local polls, tokens = {}, {} -- by path; SHA-256 → show
-local unopened, voted_ms = {}, {}
+local unopened, voted_ms, gaps = {}, {}, {}
 local is_reading, last_text = false, nil
 
 local M = {}
@@ -32,7 +32,7 @@ local function read(premature)
     local text = disk.look("survey", "poll_answers", config.spool)
     is_reading = false
     if not text or text == last_text then return end
-    polls, tokens, unopened, voted_ms, last_text = {}, {}, {}, {}, text
+    polls, tokens, unopened, voted_ms, gaps, last_text = {}, {}, {}, {}, {}, text
     for line in text:gmatch("([^\n]*)\n") do
         local show, name, read_ms, public, whole = line:match("^poll\t([^\t]+)\t([^\t]+)\t(%d+)\t{([^\t]+)\t{([^\t]+)")
         if show then
@@ -46,6 +46,8 @@ local function read(premature)
         if line:find("^unopened\t") then unopened[#unopened + 1] = line end
         local voted, at_ms = line:match("^voted\t([^\t]+\t[^\t]+)\t(%d+)")
         if voted then voted_ms[voted] = tonumber(at_ms) end
+        local gap_show, gap_name, reason = line:match("^gap\t([^\t]+)\t([^\t]+)\t(%l+)")
+        if reason then gaps[#gaps + 1] = { show = gap_show, name = gap_name, reason = reason } end
     end
 end
 
@@ -82,6 +84,9 @@ function M.unopened()
     end
     return found
 end
+
+-- Returns { show, name, reason } of each poll whose live counts wait for a repair.
+function M.gaps() return gaps end
 
 -- Returns the request's read token. A viewer's token is ignored, since apps may add it to every request.
 local function read_token()

@@ -1,0 +1,169 @@
+"""Single gaps in the live counts: who is told why, what needs no repair, and what a repair must leave out."""
+
+import json
+from dataclasses import replace
+
+import pytest
+import requests
+
+from primetime.agents.shipper import count_repairer, positioned_sink
+from primetime.agents.shipper.spool_recorder import SpoolRecorder
+from primetime.core import metrics_text
+from primetime.ledger import redis_progress
+from primetime.ledger.fence import hold_fence
+from primetime.shows import poll_gains
+from primetime.shows.polls import lifecycle
+from primetime.storage.counts import basis, past
+from primetime.storage.counts.keys import basis_key, lease_key
+from primetime.storage.polls import in_hbase, restores
+from primetime.storage.spool.directory import Spool
+from primetime.storage.tables import forgotten
+from tests.support.poll_studio import instant
+from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Shipper, ballot, nonzero, order
+from tests.support.servers.collector_server import collector
+from tests.support.shipping import SHOW, Writer
+from tests.support.waiting import TIMEOUT_S, wait_for
+
+
+class Cluster:
+    def __init__(self, spool, operator, server):
+        self.spool, self.operator, self.client = spool, operator, operator.client
+        self.shipper = Shipper(spool, operator.hbase, server)
+        self._segments = 0
+
+    def vote(self, at_ms, **choices):
+        self._segments += 1
+        votes = [ballot(user, choice) for user, choice in choices.items()]
+        segment = Writer(self.spool, self._segments).write(*votes, received_ms=at_ms).seal()
+        self.shipper.ship()
+        return segment
+
+    def read(self):
+        """The gap, or else the votes."""
+        reading = basis.read(self.client, [self.operator.load()[1]]).polls[SHOW, "final"]
+        return reading.gap or nonzero(reading.votes)
+
+    def repaired(self):
+        self.shipper.repair()
+        return self.read()
+
+
+@pytest.fixture(autouse=True)
+def no_pauses(monkeypatch):
+    monkeypatch.setattr(count_repairer, "CATCH_UP_S", 0)
+    monkeypatch.setattr(count_repairer, "RETRY_S", 0)
+    monkeypatch.setattr(positioned_sink, "POLL_S", 0)
+
+
+@pytest.fixture
+def cluster(tmp_path, operator, server):
+    return Cluster(tmp_path, operator, server)
+
+
+def test_an_ordinary_opening_closing_and_new_round_leave_no_gap(cluster, operator):
+    cluster.vote(OPENED_MS - 1, crew="b")
+    operator.open()
+    assert cluster.read() == {}
+    cluster.vote(OPENED_MS, ann="a")
+    operator.close()
+    assert cluster.read() == {"a": 1}
+    lifecycle.open_again(*operator.load(), SPEC, order(CLOSED_MS + 1))
+    assert cluster.read() == {}
+
+
+def test_an_opening_that_votes_have_overtaken_keeps_those_in_time(cluster, operator):
+    cluster.vote(OPENED_MS - 1, crew="b")
+    cluster.vote(OPENED_MS, ann="a")
+    operator.open()
+    assert (cluster.read(), cluster.repaired()) == ("times", {"a": 1})
+
+
+@pytest.mark.parametrize(("late_ms", "read"), [(0, {"a": 1, "b": 1}), (basis.CLOSING_LEEWAY_MS, "times")])
+def test_a_closing_keeps_the_counts_only_if_it_reaches_redis_within_moments(cluster, operator, late_ms, read):
+    operator.open()
+    cluster.vote(OPENED_MS, ann="a")
+    cluster.vote(CLOSED_MS + late_ms, bob="b")
+    operator.close()
+    assert cluster.read() == read
+
+
+def test_a_loss_is_a_gap_also_for_a_poll_that_nobody_has_opened(cluster):
+    cluster.vote(OPENED_MS, ann="a").unlink()
+    cluster.client.delete(*cluster.client.scan_iter())
+    cluster.shipper.ship()
+    assert (cluster.read(), cluster.repaired()) == ("loss", {"a": 1})
+
+
+def test_counts_of_an_earlier_version_are_made_again_and_its_note_of_a_gap_goes(cluster, operator):
+    operator.open()
+    cluster.vote(OPENED_MS, ann="a")
+    cluster.client.delete(basis_key(SHOW, "final"))
+    cluster.client.hset(f"gap:poll:{SHOW}:final", OPENED_MS, CLOSED_MS)
+    assert [gap.name for gap in redis_progress.find_poll_gaps(cluster.client, {})] == [f"poll:{SHOW}:final"]
+    assert cluster.repaired() == {"a": 1}
+    assert not list(cluster.client.scan_iter("gap:*")) and not redis_progress.find_poll_gaps(cluster.client, {})
+
+
+def test_a_repair_does_not_bring_back_a_forgotten_viewer(cluster, operator):
+    operator.open()
+    cluster.vote(OPENED_MS, ann="a", bob="b")
+    forgotten.add(operator.hbase, "studio", "bob")
+    operator.open(OPENED_MS - 1, is_stated=True)
+    assert cluster.repaired() == {"a": 1}
+
+
+def test_a_past_show_gets_its_tally_again_but_no_ballots_and_no_later_votes(cluster, operator):
+    operator.open()
+    cluster.vote(OPENED_MS, ann="a")
+    cluster.client.hset(past.marker(SHOW), "since_ms", OPENED_MS + 1)
+    cluster.vote(OPENED_MS + 1, bob="b")
+    operator.open(OPENED_MS - 1, is_stated=True)
+    assert cluster.repaired() == {"a": 1} and not list(cluster.client.scan_iter("vote:*"))
+
+
+def test_a_repair_waits_for_a_reconciliation_and_for_another_repair(cluster, operator):
+    cluster.vote(OPENED_MS, ann="a")
+    operator.open(is_stated=True)
+    with hold_fence(cluster.client):
+        assert cluster.repaired() == "times"
+    cluster.client.set(lease_key(SHOW, "final"), "another shipper")
+    assert cluster.repaired() == "times"
+    cluster.client.delete(lease_key(SHOW, "final"))
+    assert cluster.repaired() == {"a": 1}
+
+
+def test_a_killed_restore_holds_up_the_repair_only_until_its_last_heartbeat_expires(cluster, operator):
+    operator.open()
+    cluster.vote(OPENED_MS, ann="a")
+    in_hbase.set_restore_state(operator.hbase, f"{restores.RUNNING}1")
+    assert cluster.repaired() == "restore"
+    assert 0 < cluster.client.ttl("tally:/restoring") <= basis.RESTORING_S
+    cluster.client.delete("tally:/restoring")
+    assert cluster.repaired() == {"a": 1}
+
+
+def test_after_a_restart_of_redis_the_collector_says_why_and_no_event_is_read_again(operator, server):
+    with collector() as nginx:
+        cluster = Cluster(nginx.spool, operator, server)
+        Spool(nginx.spool).declare_format()
+        operator.spec = replace(SPEC, counts="live")
+        operator.open(instant())
+        assert nginx.post(b"[%b]" % ballot("ann", "a")).status == 204
+        cluster.shipper.ship()
+        SpoolRecorder(Spool(nginx.spool), operator.hbase, nginx.spool / "draining", False, lambda: 0).step()
+        server.kill()
+        server.start()
+        cluster = Cluster(nginx.spool, operator, server)
+        operator.client.connection_pool.disconnect()
+        cluster.shipper.publish()
+
+        def sentences():
+            page = requests.get(f"http://127.0.0.1:{nginx.settings.metrics_port}/metrics", timeout=TIMEOUT_S).text
+            return poll_gains.describe_gaps([metrics_text.read(page)])
+
+        [sentence] = wait_for(sentences, "the gap")
+        assert sentence.startswith(f"poll final of {SHOW} has no live counts, because Redis has restarted")
+        assert json.loads(nginx.get(f"/polls/{SHOW}/final").text)["votes"] is None
+        operator.hbase.versions = None
+        assert cluster.repaired() == {"a": 1}
+        wait_for(lambda: not sentences(), "the end of the gap")
