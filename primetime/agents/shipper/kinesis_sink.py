@@ -10,7 +10,7 @@ from primetime.agents.shipper.sink import Assignment, Sink, SinkSettings
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(SinkSettings):
-    """[kinesis-FLOW] in shipper.toml. Empty `shows` or `types` select all."""
+    """[kinesis-FLOW] in shipper.toml. Empty `shows` or `types` select all, except the show of drills."""
 
     stream: str
     region: str

@@ -102,6 +102,15 @@ def test_a_selector_chooses_among_valid_events(shows: list[str], types: list[str
     assert Selector(shows, types).of([each for each in EVERY if b'"id"' in each]) == chosen
 
 
+@pytest.mark.parametrize("types", [[], ["vote"]])
+@pytest.mark.parametrize("show", ["drill", "drill-rehearsal"])
+def test_invented_votes_go_only_to_a_flow_that_names_their_show(show: str, types: list[str]) -> None:
+    invented = event(6, "vote", show=show)
+    for _ in range(2):  # a show that was seen before takes the fast way
+        assert Selector([], types).of([VOTE, invented]) == [VOTE]
+    assert Selector([show], types).of([VOTE, invented]) == [invented]
+
+
 def test_on_ec2_a_machine_may_use_the_keys_of_its_streams_alone() -> None:
     flows = "flows: {out: {source: spool, sink: 'kinesis:votes'}, in: {source: 'kinesis:guests', sink: collector}}\n"
     topology = parse(
