@@ -68,6 +68,10 @@ class NotListable(PrimetimeError):
     """The credentials are valid, but may not list the bucket."""
 
 
+class NoBucket(UsageError):
+    """S3 says that the bucket does not exist."""
+
+
 class InColdStorage(PrimetimeError):
     """An object is listed, but cannot be read until it is thawed."""
 
@@ -286,7 +290,7 @@ def _driver_for(bucket: str, prefix: str, region: str, access: BucketAccess) -> 
             driver = StorageDriver(*keys, region=error.region, **server)
             driver.ex_check_container(bucket, prefix)
     except NotFound as error:
-        raise UsageError(f"there is no bucket {bucket}", hint="correct its name, or create it") from error
+        raise NoBucket(f"there is no bucket {bucket}", hint="correct its name, or create it") from error
     except PermissionMissing as error:
         raise NotListable(
             f"these credentials may not list s3://{bucket}/{prefix}",

@@ -4,6 +4,7 @@ import argparse
 from contextlib import suppress
 
 from primetime.archive import logs, shows
+from primetime.archive.known_folders import remember_archive
 from primetime.archive.places import open_destination
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
@@ -64,6 +65,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.what == LOGS:
         return _print_logs(archive_logs(inventory, arguments.since, to, console), console)
     backlog = find_backlog(inventory, show)
+    if not arguments.dry:
+        remember_archive(topology.name, arguments.to, arguments.region)
     written, losing = archive_show(inventory, show, to, arguments.accept_loss, arguments.dry, console)
     for name in losing:
         console.print(f"would remove events that the store lacks from {name}")

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from primetime.archive import known_folders
+from primetime.archive.places import NoBucket, open_destination
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.job_calls import on_controller
 from primetime.core.parallel import in_parallel
@@ -32,6 +33,7 @@ from primetime.storage.tables.forgotten import ForgottenViewers
 from primetime.topology import Topology, unshipped
 from primetime.topology.shows import series
 from primetime.workflows import erasure
+from primetime.workflows.archive import hadoop_of
 from primetime.workflows.changing import changing
 
 MAX_VIEWERS = 100_000  # of one run, whose events are all in memory
@@ -60,7 +62,7 @@ def forget(topology: Topology, viewers: Iterable[str], *, dry: bool = False, rep
         erased = _announce_and_remove(inventory, names, reporter)
         assert erased.outcome
         erasure.finish(inventory, erased.outcome, reporter)
-        erased.outcome.checks += judge_archives(topology, names, reporter.progress)
+        erased.outcome.checks += judge_archives(inventory, names, reporter.progress)
         change.exit_code = erased.outcome.verdict.exit_code()
     return erased
 
@@ -169,17 +171,26 @@ def wait_for_shippers(inventory: Inventory, listed: ForgottenViewers, progress: 
     return Verdict.not_proved(f"{problem}: run this again when it runs and reaches HBase")
 
 
-def judge_archives(topology: Topology, viewers: frozenset[str], progress: Progress) -> list[Verdict]:
-    """A failure for each archive in a folder of this machine that has events of the viewers."""
+def judge_archives(inventory: Inventory, viewers: frozenset[str], progress: Progress) -> list[Verdict]:
+    """A failure for each archive that this machine has written, and that has events of the viewers."""
     verdicts = []
-    try:
-        for folder, show in known_folders.find_archives(lambda event: forgotten.viewer_of(event) in viewers, progress):
-            again = topology.command("archive", series.argument_for(topology, show), "--to", str(folder))
-            step = f"run {again} while the store has that show, or else delete that folder"
-            verdicts.append(Verdict.failed(f"the archive {folder}/show={show} still has their events: {step}"))
-    except (PrimetimeError, OSError) as error:
-        verdicts.append(Verdict.not_proved(f"an archive could not be searched: {error}"))
+    for address, region in known_folders.list_archives(inventory.topology.name):
+        try:
+            place = open_destination(address, region, partial(hadoop_of, inventory))
+            for show in known_folders.find_shows(place, lambda event: forgotten.viewer_of(event) in viewers, progress):
+                verdicts.append(_archive_failure(inventory.topology, address, show))
+        except NoBucket:
+            continue
+        except (PrimetimeError, OSError) as error:
+            step = f"if it is gone, take it out of {known_folders.known_file()}"
+            verdicts.append(Verdict.not_proved(f"the archive {address} could not be searched ({error}): {step}"))
     return verdicts
+
+
+def _archive_failure(topology: Topology, address: str, show: str) -> Verdict:
+    again = topology.command("archive", series.argument_for(topology, show), "--to", address)
+    step = f"run {again} while the store has that show, or else delete that folder"
+    return Verdict.failed(f"the archive {address.rstrip('/')}/show={show} still has their events: {step}")
 
 
 def judge_unshipped_spools(topology: Topology) -> list[Verdict]:

@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from importlib import import_module
 
+import boto3
 import psycopg
 import pytest
 
@@ -29,6 +30,7 @@ from primetime.storage.polls import in_redis
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables import digests, erasures, forgotten
 from primetime.storage.tables.dead_letters import DeadLetter
+from tests.support.aws.moto_server import REGION
 from tests.support.backups import SOURCE, STORE_TOPOLOGY, Store
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_server import RedisServer
@@ -231,6 +233,21 @@ def test_forget_names_an_archive_until_it_is_written_again(cluster):
         assert f"archive/show={OLD} still has their events" in cluster.printed[-1]
     cluster.run(f"archive {OLD} --to archive")
     assert archived_viewers(cluster) == ["ben"]
+    assert cluster.run(FORGET)["exit"] == 0
+
+
+def test_forget_names_an_archive_in_a_bucket_until_it_is_written_again_or_gone(cluster, moto):
+    client = boto3.client("s3", region_name=REGION, endpoint_url=moto.url)
+    client.create_bucket(Bucket="evenings", CreateBucketConfiguration={"LocationConstraint": REGION})
+    archive = f"archive {OLD} --to s3://evenings/shows --region {REGION}"
+    cluster.run(archive)
+    assert cluster.run(FORGET)["exit"] == 3
+    assert f"s3://evenings/shows/show={OLD} still has their events" in cluster.printed[-1]
+    cluster.run(archive)
+    assert cluster.run(FORGET)["exit"] == 0
+    for item in client.list_objects_v2(Bucket="evenings")["Contents"]:
+        client.delete_object(Bucket="evenings", Key=item["Key"])
+    client.delete_bucket(Bucket="evenings")
     assert cluster.run(FORGET)["exit"] == 0
 
 
