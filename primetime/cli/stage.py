@@ -7,6 +7,7 @@ from primetime.cli import add_topology, stage_desk
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
+from primetime.core.terminal.visible import is_line_of_text
 from primetime.stage import background
 from primetime.stage.background import PORT
 from primetime.stage.desk.session import PORT as DESK_PORT
@@ -95,8 +96,10 @@ def _check_desk_options(arguments: argparse.Namespace) -> None:
 
 def _person(text: str) -> str:
     name = " ".join(text.split())
-    if not (0 < len(name) <= MAX_NAME and name.isprintable()):
+    if not 0 < len(name) <= MAX_NAME:
         raise UsageError(f"{text!r} is not a name", hint=f"write 1 to {MAX_NAME} characters")
+    if not is_line_of_text(name):
+        raise UsageError(f"{text!r} is not a name", hint="leave out its control characters")
     return name
 
 

@@ -8,6 +8,7 @@ from typing import Any
 from urllib.parse import parse_qsl
 
 from primetime.core.errors import Problem
+from primetime.core.terminal.visible import is_line_of_text
 
 CHANNEL_KINDS = ("slack", "pagerduty", "opsgenie", "webhook")
 _NAME = re.compile(r"[a-z][a-z0-9_]{,39}")
@@ -105,7 +106,7 @@ def _properties_problem(properties: Mapping[Any, Any]) -> Problem | None:
             return Problem(f"{name!r} is no name of a property", "write a name like work_mem")
         if name.lower() in _MANAGED:
             return Problem(f"{name} cannot be set here", _MANAGED[name.lower()])
-        if not isinstance(value, (str, int, float)) or not str(value).isprintable():
+        if not isinstance(value, (str, int, float)) or not is_line_of_text(str(value)):
             return Problem(f"{name} has no single value", "write a number, true, false or one line of text")
     return None
 

@@ -24,6 +24,7 @@ from primetime.core.missing_names import hint_for_missing_name
 from primetime.core.paths import REPO, role_files, search_path
 from primetime.core.quantities import kind
 from primetime.core.suggestions import key_suggestion, suggestion
+from primetime.core.terminal.visible import is_line_of_text
 from primetime.rolespec import broken_files, local_packages, project_packages, project_variables, role_folders
 from primetime.rolespec.built_in import BUILT_IN, is_built_in
 from primetime.rolespec.role_settings import RoleSettings
@@ -254,7 +255,7 @@ def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
             if "pattern" in field.metadata and not re.fullmatch(field.metadata["pattern"], item):
                 shown = re.sub(r"(?s):(?!//).*@", ":***@", item)  # a URL's password
                 raise UsageError(f"{cls.group}_{field.name}: {shown!r}", hint=f"write {field.metadata['like']}")
-            if not item.isprintable():
+            if not is_line_of_text(item):
                 raise UsageError(
                     f"{cls.group}_{field.name}: {item!r} contains control characters", hint="write one line of text"
                 )

@@ -13,12 +13,14 @@ from itertools import islice
 from typing import BinaryIO
 
 from primetime.core.errors import UsageError
+from primetime.core.plurals import plural
 from primetime.shows import csv_text, workbooks
 from primetime.shows.csv_text import Row
 
 SEPARATORS = ",;\t|"
 SAMPLE_ROWS, SAMPLE_LETTERS = 1000, 1_000_000  # decide the separator
 SHEET_ROWS = 100_000  # decide whether a sheet has data
+MAX_LISTED = 10
 KIND = "a CSV or .xlsx file"
 
 
@@ -37,7 +39,8 @@ def read(content: bytes | BinaryIO, where: str, score: Callable[[list[str]], int
     """
     file = io.BytesIO(content) if isinstance(content, bytes) else content
     if workbooks.is_workbook(file):
-        return Table(_choose_sheet(workbooks.read(file, where), where, score, sheet))
+        chosen = _choose_sheet(workbooks.read(file, where), where, score, sheet)
+        return Table(chosen.rows(), _describe_hidden(chosen.hidden_rows, where)) if chosen else Table(iter(()))
     if sheet is not None:
         raise UsageError(f"{where} is not a workbook, so it has no sheets", hint="remove --sheet")
     encoding = csv_text.encoding_of(file)
@@ -68,20 +71,25 @@ def describe_column(header: list[str], column: int) -> str:
 
 
 def _choose_sheet(
-    sheets: dict[str, Callable[[], Iterator[Row]]], where: str, score: Callable[[list[str]], int], name: str | None
-) -> Iterator[Row]:
+    sheets: dict[str, workbooks.Sheet], where: str, score: Callable[[list[str]], int], name: str | None
+) -> workbooks.Sheet | None:
     if name is not None:
         if name not in sheets:
             raise UsageError(f"{where} has no sheet {name}", hint=f"choose from {', '.join(sheets)}")
-        return sheets[name]()
+        return sheets[name]
 
     def has_data(rows: Iterator[Row]) -> bool:
         return any(score(cells) for _, cells in islice(rows, SHEET_ROWS))
 
-    with_data = [title for title, read_rows in sheets.items() if has_data(read_rows())]
+    with_data = [title for title, sheet in sheets.items() if has_data(sheet.rows())]
     if len(with_data) > 1:
         raise UsageError(f"{where} has several tables: {', '.join(with_data)}", hint="choose one with --sheet NAME")
-    return sheets[with_data[0]]() if with_data else iter(())
+    return sheets[with_data[0]] if with_data else None
+
+
+def _describe_hidden(lines: list[int], where: str) -> list[str]:
+    listed = ", ".join(map(str, lines[:MAX_LISTED])) + (", ..." if lines[MAX_LISTED:] else "")
+    return [f"{where}: skipped {plural(len(lines), 'hidden row')}: line {listed}"] if lines else []
 
 
 def _sample(file: BinaryIO, encoding: str, where: str) -> str:

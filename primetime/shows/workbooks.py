@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import warnings
 import zipfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime, time, timedelta
-from functools import partial
+from functools import cached_property
 from typing import Any, BinaryIO
+from xml.parsers import expat
 
 from primetime.core.errors import UsageError
 from primetime.core.inputs import require_size
@@ -18,14 +19,53 @@ MAX_XML_BYTES = 500_000_000  # a full sheet of friends has about 250 MB. Its dis
 _ZIP, _OLD_EXCEL = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"
 
 
+class Sheet:
+    """One of openpyxl's read-only sheets. Its methods raise UsageError if the file is damaged."""
+
+    def __init__(self, sheet: Any, where: str) -> None:
+        self._sheet = sheet
+        self._where = where
+
+    def rows(self) -> Iterator[Row]:
+        """Yield the non-empty rows that the editor sees."""
+        hidden = set(self.hidden_rows)
+        with _refusing_damage(self._where):
+            self._sheet.reset_dimensions()  # some programs write wrong ones
+            for number, row in enumerate(self._sheet.iter_rows(), 1):
+                cells = [_text(cell.value, cell.number_format or "") for cell in row]
+                if any(cells) and number not in hidden:
+                    yield number, cells
+
+    @cached_property
+    def hidden_rows(self) -> list[int]:
+        """The numbers of the hidden rows with a value. openpyxl tells them only if the whole sheet is in memory."""
+        numbers: dict[int, None] = {}
+        number, is_hidden = 0, False
+
+        def start(element: str, attributes: dict[str, str]) -> None:
+            nonlocal number, is_hidden
+            name = element.rpartition(":")[2]
+            if name == "row":
+                number = int(float(attributes.get("r", number + 1)))
+                is_hidden = attributes.get("hidden") in ("1", "true")
+            elif is_hidden and name in ("v", "is"):
+                numbers[number] = None
+
+        parser = expat.ParserCreate()
+        parser.StartElementHandler = start
+        with _refusing_damage(self._where), self._sheet._get_source() as source:
+            parser.ParseFile(source)
+        return list(numbers)
+
+
 def is_workbook(file: BinaryIO) -> bool:
     """Whether the file is in a spreadsheet's own format, even one that `read` refuses."""
     file.seek(0)
     return file.read(len(_ZIP)) in (_ZIP, _OLD_EXCEL)
 
 
-def read(file: BinaryIO, where: str) -> dict[str, Callable[[], Iterator[Row]]]:
-    """For each visible sheet, a function that yields its non-empty rows. Raises UsageError for other formats."""
+def read(file: BinaryIO, where: str) -> dict[str, Sheet]:
+    """The visible sheets by their names. Raises UsageError for other formats."""
     import openpyxl  # imported late: CSV files do not need it
 
     warnings.filterwarnings("ignore", module="openpyxl")  # about styles and extensions, which do not matter here
@@ -34,15 +74,7 @@ def read(file: BinaryIO, where: str) -> dict[str, Callable[[], Iterator[Row]]]:
     require_size(unpacked, f"{where}, unpacked,", "a smaller workbook, or save the table as CSV", MAX_XML_BYTES)
     with _refusing_damage(where):
         sheets = openpyxl.load_workbook(file, read_only=True, data_only=True).worksheets
-    return {sheet.title: partial(_rows, sheet, where) for sheet in sheets if sheet.sheet_state == "visible"}
-
-
-def _rows(sheet: Any, where: str) -> Iterator[Row]:
-    with _refusing_damage(where):
-        sheet.reset_dimensions()  # some programs write wrong ones
-        for number, row in enumerate(sheet.iter_rows(), 1):
-            if any(cells := [_text(cell.value, cell.number_format or "") for cell in row]):
-                yield number, cells
+    return {sheet.title: Sheet(sheet, where) for sheet in sheets if sheet.sheet_state == "visible"}
 
 
 @contextmanager

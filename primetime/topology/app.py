@@ -16,6 +16,7 @@ from primetime.core import notices
 from primetime.core.errors import Problem
 from primetime.core.paths import project
 from primetime.core.quantities import kind
+from primetime.core.terminal.visible import is_line_of_text
 from primetime.rolespec import Secret
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import app_names, queues
@@ -223,7 +224,7 @@ def _environment(place: Place) -> Iterator[Problem]:
         value = variables[name]
         if key == "secrets":
             yield from _secret_origin(at, name, value)
-        if key == "env" and (not isinstance(value, (str, int, float)) or not str(value).isprintable()):
+        if key == "env" and (not isinstance(value, (str, int, float)) or not is_line_of_text(str(value))):
             yield Problem(f"{at}: {name} in {place.label} is {kind(value)}", 'write one line of text, or ""')
 
 

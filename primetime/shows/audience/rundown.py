@@ -17,6 +17,7 @@ from typing import BinaryIO, NamedTuple
 
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
+from primetime.core.terminal.visible import DIRECTION_MARKS
 from primetime.shows import csv_files
 from primetime.shows.audience import rundown_columns, times
 from primetime.shows.audience.rundown_columns import DURATION, END, START, TITLE, Columns
@@ -110,12 +111,22 @@ def _place(
 def _all_rows(table: csv_files.Table, where: str) -> list[Row]:
     rows, cells = [], 0
     for row in table.rows:
-        rows.append(row)
-        cells += len(row[1])
+        line, texts = row
+        rows.append((line, [_without_marks(text) for text in texts]))
+        cells += len(texts)
         if len(rows) > MAX_ROWS or cells > MAX_CELLS:
             limit = f"{MAX_CELLS:,} cells" if cells > MAX_CELLS else f"{MAX_ROWS:,} rows"
             raise UsageError(f"{where} has more than {limit}", hint="choose a rundown, with a row for each part")
     return rows
+
+
+def _without_marks(text: str) -> str:
+    """In a right-to-left sheet, direction marks surround times. A title keeps its marks."""
+    if text.isascii():
+        return text
+    plain = text.translate(dict.fromkeys(map(ord, DIRECTION_MARKS))).strip()
+    is_time = not plain or times.duration_s(plain, UNITS[0]) is not None or times.parse(plain)
+    return plain if is_time else text
 
 
 def clock(text: str) -> int | None:

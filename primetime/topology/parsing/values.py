@@ -14,6 +14,7 @@ from typing import Any
 from primetime.core.errors import Problem, UsageError
 from primetime.core.quantities import kind, seconds
 from primetime.core.suggestions import key_suggestion, meant_keys
+from primetime.core.terminal.visible import is_line_of_text
 from primetime.topology.parsing.yaml_source import Source
 
 
@@ -92,7 +93,7 @@ def text(hint: str, pattern: str | re.Pattern[str] = "") -> Value:
     if pattern and (r"\w" not in regex.pattern or regex.flags & re.ASCII):  # in JSON Schema, \w is ASCII
         schema["pattern"] = f"^({regex.pattern.replace('{,', '{0,')})$"
     string = Value(hint, schema, lambda value: isinstance(value, str) and value)
-    return string.where(regex.fullmatch if pattern else str.isprintable)
+    return string.where(regex.fullmatch if pattern else is_line_of_text)
 
 
 def endpoint(example: str) -> Value:

@@ -5,6 +5,8 @@ import sys
 
 import pytest
 
+from primetime.cli import stage
+from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import visible
 from primetime.ledger.reconcile import Difference
@@ -25,6 +27,17 @@ class Terminal(io.TextIOWrapper):
     def written(self) -> bytes:
         assert isinstance(self.buffer, io.BytesIO)
         return self.buffer.getvalue()
+
+
+@pytest.mark.parametrize("text", ["שלום עולם!\u200f", "می\u200cشود", "\u061c12 \u200eTV"])
+def test_right_to_left_spelling_is_printed_as_it_is_and_may_be_a_producer_s_name(text: str) -> None:
+    assert visible(text) == stage._person(text) == text
+
+
+@pytest.mark.parametrize("text", ["a\u202eb", "a\x1bb", "\u200f"])
+def test_a_name_with_control_characters_is_refused_for_that_reason(text: str) -> None:
+    with pytest.raises(UsageError, match="control characters"):
+        stage._person(text)
 
 
 def test_each_unseen_character_is_shown_and_the_rest_stays() -> None:

@@ -29,6 +29,7 @@ START_S = 20 * 3600 + 15 * 60
         EVENING.replace("\n", "\r").replace(",", "\t").encode(),
         EVENING.replace(",", " , ").replace("\n", "\n\n,,\n").encode(),
         EVENING.replace("20:15,", '"20:15",').replace("Begrüßung", '"Begrüßung"').encode(),
+        EVENING.replace("20:20", "\u200f20:20\u200e").encode(),
         f"sep=;\n{EVENING.replace(',', ';')}".encode(),
         f"Ablauf 21. November\n\n{EVENING}".encode(),
         EVENING.removeprefix("from,to,part\n").encode(),

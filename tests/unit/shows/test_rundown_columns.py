@@ -158,3 +158,14 @@ def test_of_several_rundowns_in_a_workbook_one_must_be_named() -> None:
     with pytest.raises(UsageError, match="has no sheet Newest"):
         read(content, "r.xlsx", START_S, sheet="Newest")
     assert read(content, "r.xlsx", START_S, sheet="New").parts == PARTS
+
+
+def test_a_hidden_row_is_skipped_and_named_so_that_later_parts_do_not_shift() -> None:
+    book, file = openpyxl.Workbook(), io.BytesIO()
+    for row in (["Title", "Duration"], ["Opening", "0:05:00"], ["Interview", "0:12:00"], [], ["Vote", "0:10:00"]):
+        book.active.append(row)
+    book.active.row_dimensions[3].hidden = book.active.row_dimensions[4].hidden = True
+    book.save(file)
+    parts, notes, _ = read(file.getvalue(), "tonight.xlsx", None)
+    assert [(part.name, part.from_ms) for part in parts] == [("Opening", 0), ("Vote", 300_000)]
+    assert notes == ["tonight.xlsx: skipped 1 hidden row: line 3"]
