@@ -131,7 +131,7 @@ def export(postgres: psycopg.Connection[Any], name: str, to: str | None, console
     """Write one CSV column without a header, which other programs read as a list."""
     with audience.members(postgres, name) as members:
         viewers = list(members) if console.as_json else []
-        lines = csv_output.lines(((viewer,) for viewer in viewers or members), exact=exact)
+        lines = csv_output.Writer(exact=exact).lines((viewer,) for viewer in viewers or members)
         if to:
             outputs.warn_of_suffix(Path(to), "a CSV file", "end its name with .csv", (".csv", ".txt"))
             with outputs.create(Path(to), outputs.PRIVATE) as file:

@@ -64,8 +64,9 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     connect = partial(hbase_of, live(topology))
     wanted = arguments.show, arguments.start, arguments.stop, unconverged.of_gateways(topology)
     if arguments.csv:
-        console.pass_blocks([csv_output.header(event_table.COLUMNS, exact=arguments.exact)])
-        number = console.pass_all(event_table.lines(receipts(connect, *wanted), exact=arguments.exact))
+        writer = csv_output.Writer(exact=arguments.exact)
+        console.pass_on(writer.header(event_table.COLUMNS))
+        number = console.pass_all(event_table.lines(receipts(connect, *wanted), writer))
     else:
         number = console.pass_blocks(event_lines(connect, *wanted))
     if not (number or is_reversed or warn_of_empty_show(topology, arguments.show)):

@@ -104,7 +104,8 @@ def print_rows(
         rows = list(rows)
     if as_csv:
         outputs.make_stdout_private()
-        console.pass_all(csv_output.lines(chain([head], (list(map(text, row)) for row in rows)), exact=exact))
+        texts = (list(map(text, row)) for row in rows)
+        console.pass_all(csv_output.Writer(exact=exact).table(chain([head], texts)))
     elif head:
         console.print(table([tuple(map(text, row)) for row in rows], tuple(head)))
     if console.as_json:

@@ -5,6 +5,7 @@ import os
 import sys
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 from primetime.archive.databases import address as databases
 from primetime.archive.databases.address import Address
@@ -41,7 +42,7 @@ def check_arguments(arguments: argparse.Namespace) -> None:
         prerequisites.require(["mariadb-client"], "warehouse export to MySQL")
 
 
-def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -> int:
+def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -> dict[str, Any]:
     to = databases.address(arguments.to)
     password = password_of(to, arguments.password_file)
     return export(
@@ -56,15 +57,14 @@ def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -
 
 def export(
     source: Sequence[str], show: str, to: Address, table: str | None, password: str | None, console: Console
-) -> int:
+) -> dict[str, Any]:
     name = table or DEFAULT
     done = copy_show(source, show, to, name, password, console)
     console.print(
         f"{show}: {plural(done.events, 'event')} in {name} ({done.written:,} written, {done.removed:,} removed, "
         f"{done.events - done.written:,} unchanged)"
     )
-    console.result({"show": show, "table": name, **vars(done)})
-    return 0
+    return {"show": show, "table": name, **vars(done)}
 
 
 def password_of(to: Address, file: Path | None) -> str | None:

@@ -16,12 +16,10 @@ COLUMNS = ("received_utc", "viewer", "type", "poll", "choice", "verified", "pos_
 _encode_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
-def lines(receipts: Iterable[Receipt], *, exact: bool) -> Iterator[bytes]:
+def lines(receipts: Iterable[Receipt], writer: csv_output.Writer) -> Iterator[bytes]:
     """The rows without their header and line endings. The receipts of one event must follow each other."""
-    cell = csv_output.exact_cell if exact else csv_output.spreadsheet_cell
-    for _, repeats in groupby(receipts, attrgetter("event", "verified")):
-        first = min(repeats, key=attrgetter("received_ms"))
-        yield ",".join(map(cell, _row(first))).encode(errors="replace")
+    events = groupby(receipts, attrgetter("event", "verified"))
+    return writer.lines(_row(min(repeats, key=attrgetter("received_ms"))) for _, repeats in events)
 
 
 def _row(receipt: Receipt) -> tuple[str, ...]:

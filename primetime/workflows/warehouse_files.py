@@ -9,7 +9,9 @@ import sys
 import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
-from typing import BinaryIO
+from typing import Any, BinaryIO
+
+import psycopg
 
 from primetime.archive.databases import address as databases
 from primetime.archive.databases.address import Address
@@ -19,17 +21,22 @@ from primetime.archive.databases.postgresql import postgresql
 from primetime.archive.databases.table import Row, Table
 from primetime.archive.known_folders import writing_to
 from primetime.archive.places import open_destination, warn_of_versions
-from primetime.core import program
+from primetime.core import notices, program
 from primetime.core.errors import PrimetimeError
+from primetime.core.event import DRILL_SHOW
 from primetime.core.plurals import plural
 from primetime.core.progress import Reporter
 from primetime.core.subprocesses import dies_with_parent
+from primetime.core.verdict import Verdict
 from primetime.inventory.clients.answering import answering
 from primetime.inventory.clients.warehouse import audience_command, warehouse_of
 from primetime.inventory.model import Inventory
-from primetime.ledger.warehouse.status import unsettled_shows
+from primetime.ledger.warehouse import status
 from primetime.storage.warehouse import csv_output
+from primetime.topology.shows import series
 from primetime.workflows.archive import hadoop_of
+
+MAX_NAMED = 3  # events
 
 # `viewer IS NULL`, because CSV cannot tell an empty name from none. No ORDER BY: files are sorted by id, DuckDB keeps
 # that order, and sorting again would need memory for the whole show.
@@ -56,7 +63,7 @@ def export_file(
                 raise
             raise PrimetimeError(str(error), f"create it with {program.command('audience', 'settle', show)}") from None
         if as_csv and not exact:
-            lines = csv_output.lines(csv_output.parse(content), exact=False)
+            lines = csv_output.Writer(exact=False).table(csv_output.parse(content))
             content = files.enter_context(tempfile.TemporaryFile())
             csv_output.write(lines, content)
             content.seek(0)
@@ -125,13 +132,37 @@ def _row(line: list[str]) -> Row:
     return row._replace(verified=verified == "True", received_ms=int(received_ms)) if received_ms else row
 
 
-def unsettled(inventory: Inventory) -> list[str]:
-    """The shows with events that their files lack. Empty while PostgreSQL is down, since the files do not need it."""
+def judge_files(inventory: Inventory, show: str | None = None) -> Verdict:
+    """The verdict of "the file of the show, or of each show, has all of PostgreSQL's events". Ask before reading it.
+
+    The events of a show that no file can have are named.
+    """
+    topology = inventory.topology
     try:
         with warehouse_of(inventory, "reader") as postgres:
-            return unsettled_shows(postgres)
-    except PrimetimeError:
-        return []
+            outdated = _outdated_shows(postgres, show)
+            has_gaps = status.has_gaps(postgres, show)
+            odd, ids = status.odd_events(postgres, show, MAX_NAMED) if show else (0, [])
+    except PrimetimeError as error:
+        return Verdict.not_proved(f"PostgreSQL may have later events, and could not be asked: {error.message}")
+    if odd:
+        events, more = plural(odd, "event"), ", ..." if odd > len(ids) else ""
+        query = topology.command("warehouse", "sql", f"SELECT * FROM odd WHERE show_id = '{show}'")
+        notices.send(f"the export lacks {events} of the table odd ({', '.join(ids)}{more}): read them with {query}")
+    failures = []
+    for name in outdated:
+        settle = topology.command("audience", "settle", series.argument_for(topology, name))
+        failures.append(f"{name} has events that are not in its file yet: run {settle}, and then this command again")
+    rebuild = topology.command("warehouse", "rebuild")
+    unknowns = [f"the warehouse has missed events: run {rebuild}, and then this command again"] if has_gaps else []
+    return Verdict(("the files with PostgreSQL",), tuple(failures), tuple(unknowns))
+
+
+def _outdated_shows(postgres: psycopg.Connection[Any], show: str | None) -> list[str]:
+    unsettled = status.unsettled_shows(postgres)
+    if show is None:
+        return [name for name in unsettled if name != DRILL_SHOW]  # the timer writes no file of it
+    return [show] if show in unsettled or status.has_unsettled_rows(postgres, show) else []
 
 
 def job_output(inventory: Inventory, *words: str) -> bytes:

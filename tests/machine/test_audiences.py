@@ -70,7 +70,7 @@ def test_a_show_can_be_exported_and_queried_after_postgresql_has_dropped_it(cli:
     cli.run("warehouse", "export", "quiz-1", "--csv", "--to", str(tmp_path))
     assert len((tmp_path / "quiz-1.csv").read_text().splitlines()) == 3
     question = "SELECT show_id, count(*) AS events FROM events GROUP BY ALL ORDER BY 1 LIMIT 1"
-    assert cli.run("warehouse", "sql", "--all", question).stdout == "show_id,events\nquiz-1,2\n"
+    assert cli.run("warehouse", "sql", "--all", "--exact", question).stdout == "show_id,events\nquiz-1,2\n"
 
 
 def test_shows_settle_under_the_unit_s_limits(cli: Cli) -> None:

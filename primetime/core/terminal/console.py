@@ -93,7 +93,7 @@ class Console:
             self._wipe()
             if sys.stdout.isatty():
                 for line in lines:
-                    print(visible(line.decode(errors="backslashreplace")))
+                    print(visible(line.decode("utf-8-sig", errors="backslashreplace")))
             else:
                 sys.stdout.buffer.write(b"\n".join(lines) + b"\n")
 

@@ -66,13 +66,43 @@ def status(postgres: psycopg.Connection[Any], inventory: Inventory) -> Status:
 
 
 def unsettled_shows(postgres: psycopg.Connection[Any]) -> list[str]:
-    """Return the shows whose file is missing or older than their events."""
+    """Return the shows whose file is missing or older than their events. This counts no rows.
+
+    Only the timer moves `changed`, so PostgreSQL's present statistics are compared too.
+    """
     rows = postgres.execute(
         "SELECT show_id FROM shows LEFT JOIN settled USING (show_id) "
-        "WHERE dropped IS NULL AND (at IS NULL OR at < changed) "
+        "LEFT JOIN pg_stat_user_tables ON relname = 'events_' || number "
+        "WHERE dropped IS NULL AND (at IS NULL OR at < changed OR changes <> n_tup_ins + n_tup_upd + n_tup_del) "
         "AND EXISTS (SELECT FROM events WHERE events.show_id = shows.show_id) ORDER BY show_id"
     )
     return [show for (show,) in rows]
+
+
+def has_unsettled_rows(postgres: psycopg.Connection[Any], show: str) -> bool:
+    """Whether the show has more rows than its file. The statistics are some seconds late."""
+    rows = postgres.execute(
+        "SELECT FROM settled WHERE show_id = %(show)s "
+        "AND events < (SELECT count(*) FROM events WHERE show_id = %(show)s)",
+        {"show": show},
+    )
+    return rows.fetchone() is not None
+
+
+def has_gaps(postgres: psycopg.Connection[Any], show: str | None = None) -> bool:
+    """Whether PostgreSQL may have missed events of a show that it still has, or of any show."""
+    rows = postgres.execute(
+        "SELECT FROM gaps, shows WHERE dropped IS NULL AND show_id = coalesce(%s, show_id) LIMIT 1", [show]
+    )
+    return rows.fetchone() is not None
+
+
+def odd_events(postgres: psycopg.Connection[Any], show: str, limit: int) -> tuple[int, list[str]]:
+    """Return the number of a show's events in the table `odd`, and the first of their ids."""
+    rows = postgres.execute(
+        "SELECT id, count(*) OVER () FROM odd WHERE show_id = %s ORDER BY id LIMIT %s", [show, limit]
+    ).fetchall()
+    return (rows[0][1] if rows else 0), [event_id for event_id, _ in rows]
 
 
 def _backlogs(inventory: Inventory) -> dict[str, Backlog]:

@@ -27,7 +27,7 @@ class VoteTable:
         self.poll = poll
         self._hbase = hbase
         self._is_open = is_open
-        self._is_exact = exact
+        self._writer = csv_output.Writer(exact=exact)
         self._judge = Judge(poll)
         self.votes = self._judge.tally.votes
 
@@ -37,11 +37,12 @@ class VoteTable:
         erased = read_erased(hbase, poll)
         scan = Scan(poll, self._is_open, only_votes=True, wanted=erased.keys())
         periods = periods_with_votes(hbase, poll)
-        yield csv_output.header(COLUMNS, exact=self._is_exact)
+        yield self._writer.header(COLUMNS) + b"\n"
         for part in scan.parts(hbase, periods, other_broadcasts(hbase, poll)):
             yield self._format_votes(scan, part) + self._format_faulty(part)
         if rows := self._format_erased(count_erased(poll, erased, scan.identities)):
             yield rows
+        self._writer.report_changes()
 
     @property
     def verdict(self) -> Verdict:
@@ -97,4 +98,4 @@ class VoteTable:
     def _cell(self, text: str) -> str:
         if text.startswith(NO_USER):
             return ""
-        return csv_output.exact_cell(text) if self._is_exact else csv_output.spreadsheet_cell(text)
+        return self._writer.cell(text)

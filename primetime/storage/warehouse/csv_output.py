@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import csv
 import io
 import re
@@ -9,12 +10,17 @@ import sys
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from functools import lru_cache
+from itertools import islice
 from typing import BinaryIO
+
+from primetime.core import notices
+from primetime.core.plurals import plural
 
 # A formula starts with one of these signs, or their full-width forms. A spreadsheet that splits at another separator
 # than the comma ignores our quotes, so a cell may also begin after a semicolon, a tab or a line break.
-_FORMULA = re.compile('(^|[;\t\r\n])(?=[\\s\0\ufeff"]*[=+\\-@\uff1d\uff0b\uff0d\uff20])')
-_NEGATIVE_NUMBER = re.compile(r"-[0-9]+(\.[0-9]+)?([eE][+-]?[0-9]+)?")
+# Text that has an apostrophe there already gets another one, so that two names never become one.
+_FORMULA = re.compile("(^|[;\t\r\n])(?=[\\s\0\ufeff\"']*[=+\\-@\uff1d\uff0b\uff0d\uff20])")
+_HARMLESS = re.compile(r"-[0-9]+(\.[0-9]+)?([eE][+-]?[0-9]+)?|\+[0-9]+")  # a negative number, or a phone number
 _NEEDS_QUOTES = re.compile('[,;\t\r\n"]')
 
 
@@ -32,14 +38,44 @@ def exact_lines(rows: Iterable[Sequence[object]]) -> Iterator[str]:
     return (writer.writerow(row)[:-2] for row in rows)
 
 
-def spreadsheet_lines(rows: Iterable[Sequence[str]]) -> Iterator[str]:
-    """Like `exact_lines`, with an apostrophe before all text that a spreadsheet could take for a formula."""
-    return (",".join(map(spreadsheet_cell, row)) or '""' for row in rows)
+class Writer:
+    """Writes one table. Unless it is `exact`, text that a spreadsheet could take for a formula gets an apostrophe."""
 
+    def __init__(self, *, exact: bool) -> None:
+        self._is_exact = exact
+        self._changed_cells = 0
 
-def lines(rows: Iterable[Sequence[str]], *, exact: bool) -> Iterator[bytes]:
-    """Yield each row in one of the two forms, as UTF-8."""
-    return map(str.encode, exact_lines(rows) if exact else spreadsheet_lines(rows))
+    def table(self, rows: Iterable[Sequence[str]]) -> Iterator[bytes]:
+        """Yield the lines of a table whose first row is its header, without their endings."""
+        rest = iter(rows)
+        for columns in islice(rest, 1):
+            yield self.header(columns)
+        yield from self.lines(rest)
+
+    def header(self, columns: Sequence[str]) -> bytes:
+        """Excel needs the byte order mark to read UTF-8, and DuckDB and pandas skip it."""
+        return (b"" if self._is_exact else codecs.BOM_UTF8) + self._line(columns)
+
+    def lines(self, rows: Iterable[Sequence[str]]) -> Iterator[bytes]:
+        """Yield all rows after the header, and then report the changed cells."""
+        yield from map(self._line, rows)
+        self.report_changes()
+
+    def cell(self, text: str) -> str:
+        if text.isalnum() or _HARMLESS.fullmatch(text):
+            return text
+        if not self._is_exact:
+            text, apostrophes = _FORMULA.subn(r"\1'", text)
+            self._changed_cells += bool(apostrophes)
+        return '"' + text.replace('"', '""') + '"' if _NEEDS_QUOTES.search(text) else text
+
+    def report_changes(self) -> None:
+        if self._changed_cells:
+            cells = plural(self._changed_cells, "cell has", "cells have")
+            notices.send(f"{cells} got an apostrophe, so that no spreadsheet runs a formula: --exact leaves it out")
+
+    def _line(self, row: Sequence[str]) -> bytes:
+        return (",".join(map(self.cell, row)) or '""').encode(errors="replace")
 
 
 def write(lines: Iterable[bytes], file: BinaryIO) -> int:
@@ -58,11 +94,6 @@ def parse(content: bytes | BinaryIO) -> Iterator[list[str]]:
     return csv.reader(map(bytes.decode, file))
 
 
-def header(columns: Sequence[str], *, exact: bool) -> bytes:
-    """The first line. Excel needs the byte order mark to read UTF-8, and DuckDB and pandas skip it."""
-    return f"{','.join(columns)}\n".encode("utf-8" if exact else "utf-8-sig")
-
-
 def time_cell(at_ms: int) -> str:
     """A time in UTC. Spreadsheets take one with a zone for text."""
     return f"{_format_second(at_ms // 1000)}.{at_ms % 1000:03d}"
@@ -71,13 +102,3 @@ def time_cell(at_ms: int) -> str:
 @lru_cache(4096)
 def _format_second(at_s: int) -> str:
     return f"{datetime.fromtimestamp(at_s, UTC):%Y-%m-%d %H:%M:%S}"
-
-
-def exact_cell(text: str) -> str:
-    return '"' + text.replace('"', '""') + '"' if _NEEDS_QUOTES.search(text) else text
-
-
-def spreadsheet_cell(text: str) -> str:
-    if text.isalnum() or _NEGATIVE_NUMBER.fullmatch(text):
-        return text
-    return exact_cell(_FORMULA.sub(r"\1'", text))

@@ -184,11 +184,13 @@ def check_exports(server: PostgresServer, config: Config, rows: list[Any], folde
     read.export(config, SHOW, "csv", output)
     _, *exact = csv_output.parse(output.getvalue())
     assert exact == [["" if value is None else str(value) for value in row] for row in rows]
-    escaped = list(csv_output.parse(b"\n".join(csv_output.lines(exact, exact=False))))
+    escaped = list(csv_output.parse(b"\n".join(csv_output.Writer(exact=False).lines(exact))))
     assert [[cell.replace("'", "") for cell in row] for row in escaped] == [
         [cell.replace("'", "") for cell in row] for row in exact
     ]
-    assert [cell for row in escaped for cell in row if cell.startswith(("=", "+", "@"))] == []
+    assert [
+        cell for row in escaped for cell in row if cell.startswith(("=", "+", "@")) and not cell[1:].isdigit()
+    ] == []
 
     with (folder / "answer.csv").open("wb") as answer:
         read.run_query(config, warehouse_copy.EVENTS.format(show=SHOW), answer)

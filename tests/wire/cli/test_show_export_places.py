@@ -48,7 +48,7 @@ def settled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[bytes]:
 def export(to: str) -> None:
     no_inventory: Any = None  # the program is here
     arguments = argparse.Namespace(show=SHOW, to=to, csv=False, exact=False, region=REGION)
-    assert warehouse_files.export(no_inventory, arguments, Console()) == 0
+    assert warehouse_files.export(no_inventory, arguments, Console())["file"] == NAME
 
 
 def test_a_bucket_has_it(settled: bytes, moto: Moto) -> None:

@@ -1,20 +1,29 @@
 """The shows' files for other programs: exported, and queried in SQL."""
 
 import io
+from argparse import Namespace
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
 
 import duckdb
 import pytest
 
 from primetime.agents.audience.read import export, run_query
 from primetime.agents.audience.settle import settle
+from primetime.cli import warehouse_files as command
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.core.terminal.console import Console
 from primetime.storage.warehouse.audiences import Config
+from primetime.topology import load
 from primetime.workflows import warehouse_files
-from tests.support.broadcasts import config, deliver, votes
+from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.servers.postgres_server import PostgresServer
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture(scope="module")
@@ -70,3 +79,39 @@ def test_the_warehouse_is_asked_whether_a_show_lacks_its_file(settled, tmp_path,
     assert [warehouse_files._lacks_file(settled, show) for show in ("quiz-1", "quiz-3", "a'b")] == [False, True, True]
     without_files = replace(settled, parquet=type(settled.parquet)(tmp_path))
     assert warehouse_files._lacks_file(without_files, "quiz-1")
+
+
+def test_an_export_that_lacks_events_exits_3_and_names_the_odd_ones(tmp_path, monkeypatch, capsys) -> None:
+    server = PostgresServer()
+    declared = config(server, tmp_path / "shows")
+    inventory = SimpleNamespace(topology=load("demo"))
+
+    @contextmanager
+    def job_file(_, *words):
+        export(declared, "quiz-1", "csv", content := io.BytesIO())
+        yield io.BytesIO(content.getvalue())
+
+    def run() -> tuple[int, str]:
+        options = {"to": str(tmp_path / "out"), "region": "", "csv": True, "exact": False}
+        code = command.run(inventory, Namespace(action="export", show="quiz-1", **options), Console())
+        return code, capsys.readouterr().err
+
+    def connect(_, user):
+        return server.connect(user)
+
+    monkeypatch.setattr(warehouse_files, "job_file", job_file)
+    monkeypatch.setattr(warehouse_files, "warehouse_of", connect)
+    monkeypatch.setattr(notices, "send", (notes := []).append)
+    try:
+        deliver(server, votes(anna="1"))
+        settle(declared, ["quiz-1"])
+        deliver(server, [event(100, "quiz-1", "ben", "vote"), event(101, "quiz-1", "cleo", "vote", text="\0")])
+        code, text = run()
+        assert code == 3 and "quiz-1 has events that are not in its file yet" in text and "audience settle" in text
+        assert "the export lacks 1 event of the table odd" in notes[0]
+        wait_for(lambda: settle(declared, ["quiz-1"]) and run()[0] == 0, "the file is up to date")
+        assert (tmp_path / "out/quiz-1.csv").read_bytes().startswith(b"\xef\xbb\xbfid,")
+    finally:
+        server.remove()
+    monkeypatch.setattr(warehouse_files, "warehouse_of", Mock(side_effect=PrimetimeError("it is down")))
+    assert run() == (3, "not proved: PostgreSQL may have later events, and could not be asked: it is down\n")

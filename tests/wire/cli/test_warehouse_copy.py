@@ -170,10 +170,9 @@ def stored(server: PostgresServer, show: str) -> list[tuple[Any, ...]]:
 def exported(other: Other, source: list[str], capsys: pytest.CaptureFixture[str], show: str = SHOW) -> dict[str, Any]:
     """What the verb says that it did."""
     capsys.readouterr()
-    assert export(source, show, other.to, None, other.password, Console(as_json=True)) == 0
+    found = export(source, show, other.to, None, other.password, Console())
     output = capsys.readouterr()
-    assert other.password not in output.out + output.err
-    found: dict[str, Any] = json.loads(output.out.splitlines()[-1])
+    assert other.password not in output.out + output.err + str(found)
     return found
 
 

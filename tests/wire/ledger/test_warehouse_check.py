@@ -151,7 +151,7 @@ def test_shows_that_lack_events_are_found_without_a_gap(
 def test_an_answer_as_csv_has_no_formula_unless_it_must_be_exact(capsys: pytest.CaptureFixture[str]) -> None:
     for exact, line in ((False, '\'=1+1,"u\r2",-5'), (True, '=1+1,"u\r2",-5')):
         verb.print_rows(["a", "b", "c"], [("=1+1", "u\r2", -5)], True, Console(), exact)
-        assert capsys.readouterr().out == f"a,b,c\n{line}\n"
+        assert capsys.readouterr().out == "\ufeff" * (not exact) + f"a,b,c\n{line}\n"
 
 
 def test_an_answer_is_a_table_csv_or_json(capsys: pytest.CaptureFixture[str]) -> None:
@@ -162,7 +162,7 @@ def test_an_answer_is_a_table_csv_or_json(capsys: pytest.CaptureFixture[str]) ->
         'vote   {"a": 1}  true',
         'a "b"            false',
     ]
-    verb.print_rows(head, rows, True, Console())
+    verb.print_rows(head, rows, True, Console(), exact=True)
     assert capsys.readouterr().out.splitlines() == ["type,data,on", 'vote,"{""a"": 1}",true', '"a ""b""",,false']
     verb.print_rows(head, rows, False, Console(as_json=True))
     assert json.loads(capsys.readouterr().out) == {

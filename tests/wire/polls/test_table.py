@@ -107,7 +107,7 @@ def test_a_row_has_the_time_and_a_name_that_no_spreadsheet_runs(studio):
     for options in ((), ("--poll", "final")):
         done = table(studio, *options)
         assert done.out.startswith("\ufeffreceived_utc,viewer,")
-        assert {row["viewer"] for row in done.rows} == {"'=1+1", "'+4917012345", *AWKWARD[2:]}
+        assert {row["viewer"] for row in done.rows} == {"'=1+1", "+4917012345", *AWKWARD[2:]}
         received = datetime.fromisoformat(done.rows[0]["received_utc"]).replace(tzinfo=UTC)
         assert before_ms < received.timestamp() * 1000 < after_ms
         exact = table(studio, *options, "--exact")
