@@ -52,8 +52,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     )
     for failure in failures:
         console.print(f"FAILED: {failure}")
-    missing, counts = topology.command("ledger"), topology.command("ledger", "reconcile", "--apply")
-    console.print(f"next: {missing} reports missing events, {counts} recomputes the live counts")
+    console.print(f"next: {topology.command('ledger')} reports missing events")
     if not restored.is_newest and not arguments.of:
         accept = topology.command("backup", "--accept-loss")
         console.print(f"later backups may have more events: to take new backups without those, run {accept}")

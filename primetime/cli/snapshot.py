@@ -79,6 +79,5 @@ def _restore(topology: Topology, arguments: argparse.Namespace, console: Console
     if previous:
         console.print(f"their previous state is in the snapshot {previous}")
     console.print(f"next: {command('ledger')} reports the events that are missing now")
-    console.print(f"then: {command('ledger', 'reconcile', '--apply')} recomputes the live counts")
     console.print(f"backups refuse the smaller store until you run {command('backup', '--accept-loss')}")
     console.result({"name": name, "previous": previous})

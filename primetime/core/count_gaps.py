@@ -11,6 +11,7 @@ REASONS = {
     SERVER: "Redis has restarted or failed over",
     RESTORE: "of a restore of the store",
 }
+SELF_REPAIR = "the shippers count it from HBase when no event has come for a minute"
 
 
 def describe(gap: str) -> str:

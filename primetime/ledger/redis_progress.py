@@ -11,7 +11,7 @@ import orjson
 import redis
 
 from primetime.core import program
-from primetime.core.count_gaps import TIMES, describe
+from primetime.core.count_gaps import SELF_REPAIR, TIMES, describe
 from primetime.core.terminal.visible import visible
 from primetime.ledger.segment_status import BAD_POSITION, COUNT_GAP, Account, Discrepancy
 from primetime.ledger.spool_survey import SurveyedSpool
@@ -97,7 +97,7 @@ def _read_gaps(client: redis.Redis) -> Iterator[Discrepancy]:
         if source.startswith(POLL_GAP):  # find_poll_gaps reports it
             continue
         for start, end in client.hgetall(f"gap:{source}").items():
-            reason = f"Redis lacks {start!s} to {end!s}, which has left the spool: run {_repair_command()}"
+            reason = f"Redis lacks {start!s} to {end!s}, which has left the spool: {SELF_REPAIR}"
             yield Discrepancy(COUNT_GAP, source, reason)
 
 

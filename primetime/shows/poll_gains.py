@@ -123,7 +123,7 @@ def read_on_air(pages: Sequence[Mapping[str, float]]) -> list[PollGain]:
 
 def describe_gaps(pages: Sequence[Mapping[str, float]]) -> list[str]:
     """A sentence for each poll that has no live counts on one of the collectors' pages."""
-    gaps = {}
+    gaps: dict[tuple[str, str], str] = {}
     for page in pages:
         gaps |= {_key(match): match[3] for match in map(_GAP.match, page) if match}
     return [f"{PollGain(*key).name} has {count_gaps.describe(gaps[key])}" for key in sorted(gaps)]

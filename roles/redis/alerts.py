@@ -11,10 +11,10 @@ ALERTS = (
         name="RedisIncomplete",
         expression=f"max by (node) ({GAPS}) > $threshold",
         threshold=0,
-        reason="live counts and tallies are too low, without an error",
+        reason="the totals of events are too low, without an error",
         lasts_s=0,
-        severity="ticket",  # on air, VotesNotCounted pages
-        says="Redis on {{ $labels.node }} has missed events that HBase has: count them with ledger reconcile --apply.",
+        severity="ticket",  # polls are repaired at once, or VotesNotCounted pages
+        says="Redis on {{ $labels.node }} has missed events that HBase has: the shippers count them after the show.",
     ),
     Alert(
         name="RedisNearlyFull",

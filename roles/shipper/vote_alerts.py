@@ -13,7 +13,6 @@ from roles.collector.vote_alerts import (
     main_reason,
     show_and_polls,
 )
-from roles.redis.alerts import GAPS
 
 # Below the minute of TargetDown, so that the first message of an incident already says that votes suffer.
 STALLED_S = 45
@@ -48,8 +47,6 @@ _UNSHIPPED = (
     "primetime_collector_spool_oldest_seconds > $threshold"
     " and on (node) avg_over_time(up{job='shipper'}[$window]) < 0.25"  # one that keeps crashing answers at times
 )
-# An older gap is about another show, and has its ticket.
-_NEW_GAPS = f"{GAPS} > min_over_time({GAPS}[5m]) or {GAPS} > 0 and on () {incidents.firing('VotesNotCounted')}"
 _FAULTY_VOTES = accepted_votes(*FAULTS)
 # A stream shows the call to vote up to half a minute late.
 _FAULTY_POLL = f"({failing_polls(_FAULTY_VOTES, MIN_COUNTED)} and on (show, poll) {POLL} offset 30s)"
@@ -88,7 +85,7 @@ VOTES_NOT_COUNTED = Alert(
     name="VotesNotCounted",
     expression=incidents.shows_on_air(
         f"{_FAULTY_POLL} or {_EMPTY_POLL} or {_LASTING_GAP}",
-        f"{_stall_expression('VotesNotCounted', 'redis')} or {_NEW_GAPS}",
+        _stall_expression("VotesNotCounted", "redis"),
     ),
     threshold=STALLED_S,
     reason=_STALLED_REASON,
@@ -97,7 +94,6 @@ VOTES_NOT_COUNTED = Alert(
     says="Votes are not counted: "
     + incidents.first_sentence(
         main_reason(f"{_FAULTY_VOTES} and on (show, poll) {_FAULTY_POLL} and on (show) {THIS_SHOW}", FAULTS),
-        (f"{GAPS} > 0", "Redis on {{ .Labels.node }} has missed events"),
         (_REDIS_FAILURE, _SILENT),
         ("redis_memory_used_bytes / redis_memory_max_bytes > 0.98", "Redis on {{ .Labels.node }} is full"),
         ("redis_aof_last_write_status == 0", "Redis on {{ .Labels.node }} cannot write to its disk"),

@@ -288,7 +288,11 @@ def test_the_steps_after_a_total_loss_bring_back_all_but_what_was_erased(walk: W
     assert {show: walk.events(show) for show in walk.kept_events} == walk.kept_events
     assert walk.events(DELETED_SHOW, None) == []
     assert walk.reader.json("primetime ledger --every-id")["problems"] == []
-    assert walk.reader.json("primetime ledger reconcile")["different"] == 0
+
+    def has_same_counts() -> bool:
+        return '"different": 0' in walk.reader.run("sleep 10; primetime ledger reconcile --json || true")
+
+    wait_for(has_same_counts, "the shippers have repaired the live counts", CLUSTER_S)
     friends = walk.sql("SELECT viewer, friend FROM friends")
     assert "ben,cleo" in friends and FORGOTTEN not in str(friends)
     assert walk.sql("SELECT part FROM rundown") == ["Welcome"]

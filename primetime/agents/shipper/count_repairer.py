@@ -1,13 +1,20 @@
-"""Repairs the live counts that the publisher has found a gap in. Of all shippers, the first to notice does the work."""
+"""Repairs the live counts of polls at once, and the totals of events when it is quiet.
+
+Of all shippers, the first to notice does the work.
+"""
 
 from __future__ import annotations
 
 import logging
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 import redis
 
+from primetime.storage.counts import totals
+from primetime.storage.counts.keys import lease_key
+from primetime.storage.counts.lease import Lease
 from primetime.storage.counts.repair import Overtaken, repair
 from primetime.storage.hbase import Hbase
 from primetime.storage.polls.records import Poll
@@ -16,6 +23,8 @@ log = logging.getLogger("shipper")
 
 CATCH_UP_S = 30.0  # a burst puts one store ahead of the other
 RETRY_S = 3.0  # lets another shipper try, which may reach HBase
+LOOK_S = 10.0  # at the totals
+QUIET_S = 60.0  # without any new event; a repair of totals reads whole shows, which must not slow one on air
 
 
 class CountRepairer:
@@ -51,6 +60,50 @@ class CountRepairer:
             log.info("%s: repaired the live counts of %s", show, ", ".join(poll.name for poll in polls))
             self._last_error = ""
         return is_repaired
+
+
+class TotalsRepairer:
+    """Waits until a repair of the totals is due, and they have not changed for a while."""
+
+    def __init__(self, hbase: Hbase, client: redis.Redis) -> None:
+        self._work = totals.TotalsRepair(hbase, client, "")
+        self._client = client
+        self._totals: dict[str, str] | None = None
+        self._changed_s = 0.0
+        self._due_s = 0.0
+        self._last_error = ""
+
+    def step(self) -> None:
+        if time.monotonic() < self._due_s:
+            return
+        try:
+            self._look()
+        except Overtaken as reason:
+            log.debug("the repair of the totals waits: %s", reason)
+        except Exception as error:  # whatever fails here, the publisher must go on
+            if self._totals is not None and str(error) != self._last_error:  # the lanes report an outage of Redis
+                log.warning("the totals of events are not repaired yet: %s", error)
+                self._last_error = str(error)
+            self._totals = None
+        self._due_s = time.monotonic() + LOOK_S
+
+    def _look(self) -> None:
+        state = totals.read_due_state(self._client)
+        if not state:
+            self._totals = None
+            return
+        present = totals.read_totals(self._client)
+        if present != self._totals:
+            self._totals = present
+            self._changed_s = time.monotonic()
+        if time.monotonic() < self._changed_s + QUIET_S:
+            return
+        if state != self._work.state:
+            self._work = replace(self._work, state=state, done=set())
+        lease = Lease(self._client, lease_key("", "totals"))
+        with lease.held() as is_own:
+            if is_own:
+                self._work.run(present, lease.renew)
 
 
 def _in_order(polls: Sequence[Poll]) -> list[list[Poll]]:

@@ -2,7 +2,7 @@
 
 It has its own process, and a thread for each store. So a store that hangs delays neither a lane nor the other store.
 It keeps the openings and closings that only Redis has until it has copied them to HBase, because Redis may lose data.
-A third thread repairs the live counts that have a gap.
+Two more threads repair the live counts that have a gap.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from urllib.parse import quote
 import msgspec
 import redis
 
-from primetime.agents.shipper.count_repairer import CountRepairer
+from primetime.agents.shipper.count_repairer import CountRepairer, TotalsRepairer
 from primetime.agents.shipper.poll_windows import RECORDS_FILE, UNSAVED
 from primetime.core.count_gaps import TIMES
 from primetime.core.files import read_json
@@ -84,6 +84,7 @@ class Publisher:
         self._polls: list[Poll] = []
         self._counts: dict[tuple[str, str], _Counts] = {}
         self._repairer = CountRepairer(hbase.another(), client) if client else None
+        self._totals_repairer = TotalsRepairer(hbase.another(), client) if client else None
         self._last_parse: tuple[list[Records], dict[tuple[str, str], Poll]] = [], {}
         self._gained_ms = last_votes.read(folder / ANSWERS_FILE)
         self._redis_version: str | None = None
@@ -100,7 +101,7 @@ class Publisher:
         def is_running() -> bool:
             return not stop.wait(EVERY_S) and os.getppid() == supervisor
 
-        tasks = (self.read_hbase, self.read_redis, self.repair_counts)
+        tasks = (self.read_hbase, self.read_redis, self.repair_counts, self.repair_totals)
         threads = [Thread(target=_repeat, args=(task, is_running), daemon=True) for task in tasks]
         for thread in threads:
             thread.start()
@@ -192,6 +193,10 @@ class Publisher:
     def repair_counts(self) -> None:
         if self._repairer:
             self._repairer.step([counts.poll for counts in self._counts.values() if counts.reading.gap])
+
+    def repair_totals(self) -> None:
+        if self._totals_repairer:
+            self._totals_repairer.step()
 
     def _reading_of(self, poll: Poll) -> basis.Reading | None:
         """Return the last reading, unless the poll has been opened or corrected since. Redis may be down."""

@@ -40,6 +40,7 @@ class PositionedSink(Generic[Batch]):
     retryable: tuple[type[Exception], ...]
     store = ""  # the store's name in log messages
     repair_hint = ""  # tells the operator how to repair a gap or an invalid position
+    gap_hint = ""  # if a gap needs no such repair
     unsplit = False  # read records without splitting them into events (see SourceReader)
     may_start_late = False  # segments removed before the sink first ran are not reported as a gap
     watches_ended_sources = False  # records a gap as soon as the store has lost what is no longer in the spool
@@ -177,9 +178,8 @@ class PositionedSink(Generic[Batch]):
 
     def _log_gap(self, source: str, move: Move) -> None:
         start = move.start or "the start"
-        log.error(
-            "%s: not in %s: %s to %s was removed before: %s", source, self.store, start, move.end, self.repair_hint
-        )
+        hint = self.gap_hint or self.repair_hint
+        log.error("%s: not in %s: %s to %s was removed before: %s", source, self.store, start, move.end, hint)
 
     def _step(self, source: str, kinds: dict[int, Kind]) -> int:
         if source not in self._readers:

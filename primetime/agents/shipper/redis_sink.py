@@ -19,6 +19,7 @@ from primetime.agents.shipper.poll_votes import PollVotes
 from primetime.agents.shipper.poll_windows import PollWindows
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.sink import Assignment, SinkSettings
+from primetime.core.count_gaps import SELF_REPAIR
 from primetime.storage.counts.client import (
     FENCED,
     POLLS_CHANGED,
@@ -81,6 +82,7 @@ class RedisSink(PositionedSink[Batch]):
     store = "Redis"
     watches_ended_sources = True
     repair_hint = "`primetime ledger reconcile --apply` makes its counts anew"
+    gap_hint = SELF_REPAIR
 
     def __init__(
         self,

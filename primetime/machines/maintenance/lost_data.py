@@ -177,7 +177,7 @@ def recount_advice(topology: Topology) -> str:
     """The end of a sentence about Redis' lost counts; empty without a store from which they could be computed."""
     if not topology.in_group("hbase_regionserver"):
         return ""
-    return f": unless a replica has the counts, {topology.command('ledger', 'reconcile', '--apply')} computes them"
+    return ": unless a replica has the counts, the shippers compute them from HBase"
 
 
 def _group_name(node: NodeSpec) -> str:

@@ -4,7 +4,7 @@
 -- Returns {1, '', events counted, duplicates}, or {0, current position} on a mismatch, or {2, ''} while the fence is
 -- held to compare the counts with HBase (primetime/ledger/reconcile.py). In that case the caller retries.
 -- Returns {3, ''} if a poll was opened or closed since the batch was prepared.
--- The batch of a repair has an `owner` instead of a position, and gets {0, ''} if the repair was overtaken.
+-- The batch of a repair has no position. With an `owner`, it gets {0, ''} if that repair was overtaken.
 
 local call, unpack, find, sub = redis.call, unpack, string.find, string.sub
 local batch = cjson.decode(ARGV[1])
@@ -20,7 +20,7 @@ if batch.owner then
       return {0, ''}
     end
   end
-else
+elseif KEYS[1] then
   local position = call('GET', KEYS[1]) or ''
   if position ~= batch.from then
     return {0, position}
@@ -194,7 +194,7 @@ if batch.gap then
   call('HSET', batch.gap.key, batch.gap.from, batch.gap.to)
   call('HSET', 'tally:/upsets', 'losses', batch.gap.name)
 end
-if not batch.owner then
+if KEYS[1] then
   call('SET', KEYS[1], batch.to)
 end
 return {1, '', #batch.members - repeated, repeated}

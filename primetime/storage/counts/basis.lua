@@ -1,5 +1,5 @@
 #!lua
--- Changes the basis of a poll's live counts. ARGV[1] is JSON (basis.py and repair.py).
+-- Changes the basis of a poll's live counts. ARGV[1] is JSON (basis.py, repair.py and totals.py).
 -- Returns 1, or 0 if the counts are not in the state that the action needs.
 
 local call = redis.call
@@ -93,6 +93,35 @@ function actions.restore()
   set({restore = request.state})
   call('SET', 'tally:/restoring', 1)
   call('EXPIRE', 'tally:/restoring', request.running_s) -- 0 deletes it
+  return 1
+end
+
+-- The two steps of totals.py. Its `basis` is the hash of upsets.
+local function has_state()
+  local losses, restore = unpack(call('HMGET', basis, 'losses', 'restore'))
+  return request.state == (losses or '') .. '/' .. (restore or '') and call('EXISTS', 'fence') == 0
+end
+
+function actions.totals()
+  if not has_state() or (call('GET', 'total:' .. request.show) or '') ~= request.before then
+    return 0
+  end
+  call('UNLINK', 'count:' .. request.show)
+  for name, count in pairs(request.counts) do
+    call('HSET', 'count:' .. request.show, name, string.format('%d', count))
+  end
+  call('SET', 'total:' .. request.show, string.format('%d', request.total))
+  return 1
+end
+
+function actions.totals_finish()
+  if not has_state() then
+    return 0
+  end
+  for _, key in ipairs(request.gaps) do
+    call('UNLINK', key)
+  end
+  set({totals = request.state})
   return 1
 end
 

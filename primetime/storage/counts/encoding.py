@@ -116,15 +116,26 @@ def encode(
     return orjson.dumps(batch)
 
 
-def encode_repair(move: Move, show: str, names: Collection[str], windows: Windows, owner: str) -> bytes:
-    """Return an argument of apply.lua that casts the votes for these polls, and counts no event."""
+def encode_repair(move: Move, windows: Windows, only: Collection[tuple[str, str]] = (), owner: str = "") -> bytes:
+    """Return an argument of apply.lua that casts votes, and counts no event. An `owner` repairs `only` some polls."""
     ballots = []
+    named = set[tuple[str, str]]()
     for events, verified in ((move.events, True), (move.unverified, False)):
         polls = Polls(windows, move.received_ms)
         _digest_events(events, _Fields(), polls)
-        ballots += [_ballots(*key, votes, verified) for key, votes in polls.items() if votes and key[1] in names]
-    bases = _bases(move, [(show, name) for name in names], windows)
-    return orjson.dumps({"members": [], "fields": [], "polls": ballots, **bases, "owner": owner})
+        wanted = [key for key, votes in polls.items() if votes and (not only or key[:2] in only)]
+        ballots += [_ballots(*key, polls[key], verified) for key in wanted]
+        named |= polls.named()
+    batch = {"members": [], "fields": [], "polls": ballots, **_bases(move, only or named, windows)}
+    return orjson.dumps(batch | {"owner": owner} if owner else batch)
+
+
+def count_fields(events: list[bytes]) -> dict[str, int]:
+    """Return the fields of a show's `count:` hash for these distinct events."""
+    fields = _Fields()
+    _, numbers = _digest_events(events, fields, Polls({}, 0))
+    counts = Counter(numbers)
+    return {f"{second}:{type_}": counts[number] for number, (_, second, type_) in enumerate(fields.named, 1)}
 
 
 def _bases(move: Move, polls: Iterable[tuple[str, str]], windows: Windows) -> dict[str, Any]:

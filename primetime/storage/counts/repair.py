@@ -6,11 +6,8 @@ stays until the end, and another process takes over when the lease expires.
 
 from __future__ import annotations
 
-import secrets
-import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from itertools import compress
 from typing import Any
 
@@ -21,11 +18,12 @@ from primetime.core.count_gaps import LOSS, RESTORE, SERVER, TIMES
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import DIGEST_LENGTH, SALTS, rows_of_show
 from primetime.core.native.loops import Texts
-from primetime.core.waiting import attempts, stretch
+from primetime.core.waiting import attempts
 from primetime.storage.counts import basis, catch_up, past
 from primetime.storage.counts.client import script
 from primetime.storage.counts.encoding import encode_repair
 from primetime.storage.counts.keys import lease_key, poll_keys
+from primetime.storage.counts.lease import Lease
 from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.encoding import LATEST_MS
 from primetime.storage.polls import in_hbase, in_redis
@@ -33,7 +31,6 @@ from primetime.storage.polls.records import Poll, Windows, parse_polls
 from primetime.storage.spool.segment_stream import Move
 from primetime.storage.tables import forgotten
 
-LEASE_S = 10
 BATCH_EVENTS = 5000  # as in a lane
 
 
@@ -48,35 +45,25 @@ def repair(hbase: Hbase, client: redis.Redis, polls: Sequence[Poll], wait_s: flo
     catch up with the other. Raises PrimetimeError and Redis' errors.
     """
     work = _Repair(hbase, client, list(polls), wait_s)
-    with work.leased() as is_own:
+    with work.lease.held() as is_own:
         return is_own and work.run()
 
 
-@dataclass
-class _Repair:
-    hbase: Hbase
-    client: redis.Redis
-    polls: list[Poll]
-    wait_s: float
-    owner: str = field(default_factory=lambda: secrets.token_hex(8))
-    renewed_s: float = 0.0
+def read_forgotten(hbase: Hbase) -> forgotten.ForgottenViewers:
+    return forgotten.read(hbase) if hbase.has_table(forgotten.TABLE) else forgotten.ForgottenViewers()
 
-    def __post_init__(self) -> None:
-        first = self.polls[0]
+
+class _Repair:
+    def __init__(self, hbase: Hbase, client: redis.Redis, polls: list[Poll], wait_s: float) -> None:
+        first = polls[0]
+        self.hbase = hbase
+        self.client = client
+        self.polls = polls
+        self.wait_s = wait_s
+        self.lease = Lease(client, lease_key(first.show, first.name))
         self._show = first.show
         self._window = first.window
         self._windows: Windows = {(first.show, first.name): first.window} if first.marks else {}
-        self._lease = lease_key(first.show, first.name)
-
-    @contextmanager
-    def leased(self) -> Iterator[bool]:
-        """The lease only spares the stores the same work of many shippers. The `owner` in a basis decides."""
-        try:
-            yield bool(self.client.set(self._lease, self.owner, nx=True, ex=round(stretch(LEASE_S))))
-        finally:
-            with suppress(redis.RedisError):
-                if self.client.get(self._lease) == self.owner:
-                    self.client.expire(self._lease, 0)
 
     def run(self) -> bool:
         readings = self._read_gaps()
@@ -87,16 +74,16 @@ class _Repair:
         past_since_ms = past.since_ms(self.client, self._show)  # without its ballots, no vote can be added
         removes_votes = bool(gaps & {TIMES, RESTORE} or past_since_ms)
         spools = catch_up.Spools.since(self.hbase, self.client, self._window.opened_ms)
-        erased = self._read_forgotten()
+        erased = read_forgotten(self.hbase)
         if gaps == {SERVER} and self._do_lanes_recover(spools):
             self._begin(readings, SERVER, removes_votes=False)
         else:
             gap = (RESTORE if RESTORE in gaps else TIMES) if removes_votes else LOSS
             self._begin(readings, gap, removes_votes=removes_votes)
             if removes_votes:
-                spools.wait_for_hbase(self.wait_s, self._renew_lease)  # the lanes will not send those votes again
+                spools.wait_for_hbase(self.wait_s, self.lease.renew)  # the lanes will not send those votes again
             self._cast_stored_votes(erased, past_since_ms or LATEST_MS)
-        if self._read_forgotten() != erased:
+        if read_forgotten(self.hbase) != erased:
             self._begin(readings, TIMES, removes_votes=True)
             raise Overtaken("a viewer was forgotten during the repair")
         self._change("finish", is_past=past_since_ms is not None)
@@ -115,10 +102,6 @@ class _Repair:
             raise Overtaken("a poll was opened or closed just now")
         return readings
 
-    def _read_forgotten(self) -> forgotten.ForgottenViewers:
-        has_list = self.hbase.has_table(forgotten.TABLE)
-        return forgotten.read(self.hbase) if has_list else forgotten.ForgottenViewers()
-
     def _begin(self, readings: basis.Readings, gap: str, *, removes_votes: bool) -> None:
         times = basis.times_of_poll(self.polls[0])
         state = {"polls_version": readings.polls_version, "present": readings.present}
@@ -127,7 +110,7 @@ class _Repair:
     def _change(self, action: str, **fields: Any) -> None:
         change = script(self.client, "basis.lua")
         for poll in self.polls:
-            request = {"action": action, "owner": self.owner, **poll_keys(poll.show, poll.name), **fields}
+            request = {"action": action, "owner": self.lease.owner, **poll_keys(poll.show, poll.name), **fields}
             if not change(args=[orjson.dumps(request)]):
                 raise Overtaken(f"another command has changed poll {poll.name}, or is reconciling")
 
@@ -135,7 +118,7 @@ class _Repair:
         """Whether Redis gets as far as HBase is now, from the spools alone. That spares a scan after most failovers."""
         stored = spools.stored()
         for _ in attempts(self.wait_s, catch_up.WAIT_STEP_S):
-            self._renew_lease()
+            self.lease.renew()
             removed = spools.removed()  # first: a segment leaves the spool after Redis has passed it
             counted = spools.counted()
             places = {source: catch_up.place_of(counted.get(source)) for source in stored | removed}
@@ -146,31 +129,29 @@ class _Repair:
         return False
 
     def _cast_stored_votes(self, erased: forgotten.ForgottenViewers, until_ms: int) -> None:
-        names = [poll.name for poll in self.polls]
+        only = [(poll.show, poll.name) for poll in self.polls]
         apply = script(self.client)
         for move in self._read_moves(min(until_ms, self._window.closed_ms)):
-            kept = replace(move, events=erased.without(move.events), unverified=erased.without(move.unverified))
-            batch = encode_repair(kept, self._show, names, self._windows, self.owner)
+            batch = encode_repair(without(move, erased), self._windows, only, self.lease.owner)
             if apply(args=[batch])[0] != 1:
-                raise Overtaken(f"another command has changed poll {names[0]}, or is reconciling")
+                raise Overtaken(f"another command has changed poll {self.polls[0].name}, or is reconciling")
 
     def _read_moves(self, until_ms: int) -> Iterator[Move]:
         """Yield the events in the window. A move has the latest time of its events."""
         since_ms = self._window.opened_ms
         for salt in range(SALTS if since_ms < until_ms else 0):
-            self._renew_lease()
+            self.lease.renew()
             for page in self.hbase.versions("events", *rows_of_show(salt, self._show), since_ms, until_ms):
-                self._renew_lease()
+                self.lease.renew()
                 for first in range(0, len(page), BATCH_EVENTS):
-                    yield _as_move(*page.columns(slice(first, first + BATCH_EVENTS)))
-
-    def _renew_lease(self) -> None:
-        if time.monotonic() >= self.renewed_s + LEASE_S / 5:
-            self.client.expire(self._lease, round(stretch(LEASE_S)))
-            self.renewed_s = time.monotonic()
+                    yield as_move(*page.columns(slice(first, first + BATCH_EVENTS)))
 
 
-def _as_move(events: Sequence[bytes], digests: Sequence[bytes], times_ms: Sequence[int]) -> Move:
+def without(move: Move, erased: forgotten.ForgottenViewers) -> Move:
+    return replace(move, events=erased.without(move.events), unverified=erased.without(move.unverified))
+
+
+def as_move(events: Sequence[bytes], digests: Sequence[bytes], times_ms: Sequence[int]) -> Move:
     """An unverified event is stored under another digest than its own."""
     own = Texts(events).digests()
     are_verified = [own.startswith(digest, index * DIGEST_LENGTH) for index, digest in enumerate(digests)]

@@ -291,7 +291,7 @@ CASES: dict[str, tuple[Case, ...]] = {
             {REDIS_GAPS: "0 1x9"},
             "1m",
             {"node": "redis-1"},
-            "Redis on redis-1 has missed events that HBase has: count them with ledger reconcile --apply.",
+            "Redis on redis-1 has missed events that HBase has: the shippers count them after the show.",
         ),
     ),
     "MaintenanceOverdue": (

@@ -170,7 +170,7 @@ SCENARIOS = {
     "Redis hangs": outcome(
         "counted", silent(probe("redis", "redis-1")) | stalled("redis"), "redis on redis-1 does not answer", "redis-1"
     ),
-    "Redis has lost counts": outcome("counted", {REDIS_GAPS: changes(0, 1)}, "Redis on redis-1 has missed events"),
+    "Redis has lost counts, and those of the polls are repaired": Scenario({REDIS_GAPS: changes(0, 1)}),
     "a repair of live counts takes long": outcome(
         "counted", {COUNT_GAP: changes("_", 1)}, "the live counts wait for their repair from HBase"
     ),

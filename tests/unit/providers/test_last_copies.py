@@ -250,9 +250,9 @@ def test_redis_needs_no_purge_and_names_the_recount(cluster):
     groups = {"new": ["redis"], "store": ["hbase/regionserver"]}
     groups = {name: {"roles": roles, "count": 1, "memory_mb": 2048} for name, roles in groups.items()}
     cluster.topology = parse(json.dumps(declaration("nspawn") | {"groups": groups}), "t.yml")
-    assert "reconcile" in cluster.plan() and "--purge" not in cluster.plan()
+    assert "shippers compute them" in cluster.plan() and "--purge" not in cluster.plan()
     cluster.down()
-    assert cluster.destroyed == ["old-1"] and "reconcile" in cluster.notices[0]
+    assert cluster.destroyed == ["old-1"] and "shippers compute them" in cluster.notices[0]
 
 
 @pytest.mark.parametrize("group", ["redis", "logs_store"])

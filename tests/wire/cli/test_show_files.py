@@ -93,7 +93,7 @@ def test_an_export_that_lacks_events_exits_3_and_names_the_odd_ones(tmp_path, mo
 
     def run() -> tuple[int, str]:
         options = {"to": str(tmp_path / "out"), "region": "", "csv": True, "exact": False}
-        code = command.run(inventory, Namespace(action="export", show="quiz-1", **options), Console())
+        code = command.run(inventory, Namespace(action="export", show="quiz-1", **options), Console(quiet=True))
         return code, capsys.readouterr().err
 
     def connect(_, user):
@@ -105,7 +105,9 @@ def test_an_export_that_lacks_events_exits_3_and_names_the_odd_ones(tmp_path, mo
     try:
         deliver(server, votes(anna="1"))
         settle(declared, ["quiz-1"])
-        deliver(server, [event(100, "quiz-1", "ben", "vote"), event(101, "quiz-1", "cleo", "vote", text="\0")])
+        deliver(server, [event(100, "quiz-1", "ben", "vote")])
+        with server.connect() as postgres:
+            postgres.execute("INSERT INTO odd (show_id, id, digest, reason, event) VALUES ('quiz-1', 'X', 1, '', '')")
         code, text = run()
         assert code == 3 and "quiz-1 has events that are not in its file yet" in text and "audience settle" in text
         assert "the export lacks 1 event of the table odd" in notes[0]

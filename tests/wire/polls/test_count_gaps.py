@@ -11,17 +11,19 @@ from primetime.agents.shipper.spool_recorder import SpoolRecorder
 from primetime.core import metrics_text
 from primetime.ledger import redis_progress
 from primetime.ledger.fence import hold_fence
+from primetime.ledger.reconcile import Collectors, reconcile
 from primetime.shows import poll_gains
 from primetime.shows.polls import lifecycle
-from primetime.storage.counts import basis, past
+from primetime.storage.counts import basis, past, totals
 from primetime.storage.counts.keys import basis_key, lease_key
 from primetime.storage.polls import in_hbase, restores
 from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import forgotten
+from primetime.storage.tables import digests, forgotten, spool_records
+from primetime.storage.tables.spool_records import SpoolRecord
 from tests.support.poll_studio import instant
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Shipper, ballot, nonzero, order
 from tests.support.servers.collector_server import collector
-from tests.support.shipping import SHOW, Writer
+from tests.support.shipping import SHOW, SPOOL, Writer
 from tests.support.waiting import TIMEOUT_S, wait_for
 
 
@@ -43,6 +45,11 @@ class Cluster:
         reading = basis.read(self.client, [self.operator.load()[1]]).polls[SHOW, "final"]
         return reading.gap or nonzero(reading.votes)
 
+    def totals(self):
+        """The show's total, its counts by second, and the number of gaps."""
+        gaps = list(self.client.scan_iter("gap:*"))
+        return self.client.get(f"total:{SHOW}"), self.client.hgetall(f"count:{SHOW}"), len(gaps)
+
     def repaired(self):
         self.shipper.repair()
         return self.read()
@@ -52,6 +59,7 @@ class Cluster:
 def no_pauses(monkeypatch):
     monkeypatch.setattr(count_repairer, "CATCH_UP_S", 0)
     monkeypatch.setattr(count_repairer, "RETRY_S", 0)
+    monkeypatch.setattr(count_repairer, "LOOK_S", 0)
     monkeypatch.setattr(positioned_sink, "POLL_S", 0)
 
 
@@ -92,6 +100,73 @@ def test_a_loss_is_a_gap_also_for_a_poll_that_nobody_has_opened(cluster):
     cluster.client.delete(*cluster.client.scan_iter())
     cluster.shipper.ship()
     assert (cluster.read(), cluster.repaired()) == ("loss", {"a": 1})
+
+
+@pytest.fixture
+def after_a_loss(cluster):
+    """Redis has lost two events that have left the spool, and has counted a third."""
+    cluster.vote(OPENED_MS, ann="a", bob="b").unlink()
+    cluster.client.delete(*cluster.client.scan_iter())
+    cluster.vote(OPENED_MS, cyd="a")
+    cluster.shipper.ship()  # its first steps have found the gap
+    assert cluster.totals() == ("1", {"1:vote": "1"}, 1)
+    return cluster
+
+
+def test_the_totals_of_events_are_repaired_only_when_it_is_quiet(after_a_loss, monkeypatch):
+    after_a_loss.shipper.publisher.repair_totals()
+    assert after_a_loss.totals() == ("1", {"1:vote": "1"}, 1)
+    monkeypatch.setattr(count_repairer, "QUIET_S", 0)
+    after_a_loss.shipper.publisher.repair_totals()
+    assert after_a_loss.totals() == ("3", {"1:vote": "3"}, 0)
+    assert after_a_loss.operator.live() == {"a": 2, "b": 1}
+    assert digests.read_notes(after_a_loss.operator.hbase)[SHOW].uncounted == -2
+    assert not totals.read_due_state(after_a_loss.client)
+
+
+@pytest.mark.parametrize("sink", ["to_hbase", "to_redis"])
+def test_an_event_that_only_one_store_has_holds_up_that_repair_and_counts_once(after_a_loss, monkeypatch, sink):
+    monkeypatch.setattr(count_repairer, "QUIET_S", 0)
+    shipper = after_a_loss.shipper
+    spool_records.write(after_a_loss.operator.hbase, SPOOL, SpoolRecord(removed={f"{SPOOL}-w00": 1}))
+    Writer(after_a_loss.spool, 3).write(ballot("dan", "a")).seal()
+    shipper.ship(getattr(shipper, sink))
+    shipper.publisher.repair_totals()
+    assert after_a_loss.totals()[2] == 1
+    shipper.ship()
+    shipper.publisher.repair_totals()
+    assert after_a_loss.totals() == ("4", {"1:vote": "4"}, 0)
+
+
+def test_after_a_restore_into_a_new_redis_a_reconciliation_finds_no_difference(cluster, operator, monkeypatch):
+    monkeypatch.setattr(count_repairer, "QUIET_S", 0)
+    operator.open()
+    operator.close()
+    again = ballot("ann", "a")
+    segment = Writer(cluster.spool).write(again, ballot("crew", "b"), ballot("bob", "x", poll="other"))
+    segment.write(again, unverified=[ballot("cyd", "b")], received_ms=OPENED_MS)
+    path = segment.write(ballot("dan", "b"), received_ms=CLOSED_MS).seal()
+    cluster.shipper.ship()
+    operator.result()
+    path.unlink()
+    cluster.client.delete(*cluster.client.scan_iter())
+    cluster.shipper.publisher.repair_totals()
+    spools = Collectors(lambda _: [], lambda _: [])
+    compared = reconcile(operator.hbase, cluster.client, spools, [SHOW], whole=True, apply=False, progress=len)
+    assert (compared.differences, cluster.totals()[0], operator.live()) == ([], "5", {"a": 1})
+
+
+def test_a_total_is_never_lowered_since_it_may_be_the_only_witness_of_lost_events(cluster, operator, monkeypatch):
+    monkeypatch.setattr(count_repairer, "QUIET_S", 0)
+    again = ballot("ann", "a")
+    Writer(cluster.spool).write(again, again, ballot("bob", "a")).seal()
+    cluster.shipper.ship()
+    operator.open()
+    with restores.marked(operator.hbase):
+        operator.hbase.tables["events"].clear()
+    cluster.shipper.publish()
+    cluster.shipper.publisher.repair_totals()
+    assert cluster.totals()[0] == "2" and not totals.read_due_state(cluster.client)
 
 
 def test_counts_of_an_earlier_version_are_made_again_and_its_note_of_a_gap_goes(cluster, operator):

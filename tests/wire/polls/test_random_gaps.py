@@ -134,7 +134,7 @@ class Evening:
         def press_ctrl_c(*_, **__):
             raise KeyboardInterrupt
 
-        owner, name = self.random.choice([(_Repair, "_begin"), (_Repair, "_cast_stored_votes"), (repair, "_as_move")])
+        owner, name = self.random.choice([(_Repair, "_begin"), (_Repair, "_cast_stored_votes"), (repair, "as_move")])
         with self.patch.context() as patch, suppress(KeyboardInterrupt):
             patch.setattr(owner, name, press_ctrl_c)
             self.studio.poll(*self.move_a_time())

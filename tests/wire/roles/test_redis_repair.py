@@ -80,7 +80,7 @@ def test_a_file_that_cannot_be_repaired_is_set_aside(server: RedisServer) -> Non
     base.write_bytes(b"REDIS" + bytes(100))
     assert repair(server) == ""
     repair(server, "stopped", EXIT_CODE="exited", EXIT_STATUS="1")
-    assert "ledger reconcile --apply" in repair(server)
+    assert "the shippers count again" in repair(server)
     server.start()
     assert server.client().dbsize() == 0
     assert (server.folder / "damaged" / base.name).exists()
