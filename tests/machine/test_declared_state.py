@@ -263,6 +263,16 @@ def test_a_renamed_file_goes_in_the_trial_of_its_successor_and_comes_back_with_i
     assert list_pending(project) == []
 
 
+def test_a_service_that_fails_without_a_withdrawn_file_gets_it_back_and_the_other_removals_are_made(project):
+    needing = ["write('/etc/kiosk/spare', 'yes')", "changes = [write('/etc/kiosk/needed', 'yes')]"]
+    unit = "[Service]\nExecStartPre=/bin/cat /etc/kiosk/needed\nExecStart=/bin/sleep infinity"
+    service = [f"write('/etc/systemd/system/kiosk.service', {unit!r})", "systemd.service('kiosk')"]
+    handler = "systemd.service('kiosk', restarted=True, _if=any_changed(*changes))"
+    converge(project, kiosk=[*needing, *service, handler])
+    assert PUT_BACK in converge(project, 1, kiosk=service)
+    assert on(project, "systemctl is-active kiosk; find /etc/kiosk -type f") == "active\n/etc/kiosk/needed"
+
+
 def test_a_converge_exits_with_3_until_a_withdrawn_key_is_gone_and_its_advice_ends_that(project, keys):
     converge(project, keys=keys[:2])
     on(project, "sed -i '2s/^/no-pty /' ~ada/.ssh/authorized_keys")

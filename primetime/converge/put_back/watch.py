@@ -164,6 +164,12 @@ class Watch:
         arguments = {"roots": roots, "loaded": loaded, "refusal": refusal}
         self._exchange(operation, _Trial("reload", (by,), arguments))
 
+    def try_without(self, paths: list[str], action: str, this: Host, given: Any) -> Result:
+        """Restart or reload the service now, as a trial of the removal of these files."""
+        arguments = {"roots": paths, "loaded": "", "refusal": ""}
+        trial = _Trial("reload", (), arguments) if action == "reload" else _Trial("start", ())
+        return self._run_trial(StringCommand(f"systemctl {action} {self.service}.service"), trial, this, given)
+
     def is_restart_unfinished(self) -> bool:
         """For an `_if`, since the role declares its reloads later."""
         reloaded = [root for root, action in self.applied_by if action == "reload"]

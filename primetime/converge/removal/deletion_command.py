@@ -9,11 +9,16 @@ from typing import Any
 from pyinfra.api import QuoteString, StringCommand
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
+from pyinfra.connectors.util import CommandOutput, OutputLine
 
 from primetime.converge import host_programs
+from primetime.converge.put_back.watch import watch
 from primetime.converge.removal import items_on_host
 from primetime.converge.removal.item_states import Item
+from primetime.converge.removal.items_on_host import Outcome
 from primetime.core import deletion
+from primetime.core.errors import PrimetimeError
+from primetime.core.masking import masked
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 
 NAMED_PATHS = 200  # the length of a command line is limited
@@ -51,12 +56,30 @@ class Withdrawal(Removal):
     ) -> None:
         super().__init__("", [item["label"] for item in items.values()], effects)
         self.stops = stops
+        self._items = items
         self._function = function
         self._list_arguments = list_arguments
 
     def execute(self, state: State, host: Host, connector_arguments: Any) -> Any:
         command = host_programs.silent_call(items_on_host, self._function, **self._list_arguments())
         return command.execute(state, host, {**connector_arguments, **command.connector_arguments})
+
+
+class LastWithdrawal(Withdrawal):
+    """Also tries the services that no operation has tried without the items, and reports all that has failed."""
+
+    def execute(self, state: State, host: Host, connector_arguments: Any) -> Any:
+        try:
+            outcome: Outcome = host_programs.call(items_on_host, self._function, host, **self._list_arguments())
+        except PrimetimeError as error:
+            outcome = {"failures": [error.message], "readers": {}}
+        lines = outcome["failures"]
+        for service, action in outcome["readers"].items():
+            paths = [item["place"] for item in self._items.values() if service in item["readers"]]
+            is_done, output = watch(service).try_without(paths, action, host, connector_arguments)
+            if not is_done:
+                lines += output.output_lines or [f"{service} does not {action}"]
+        return not lines, CommandOutput([OutputLine("stderr", masked(line)) for line in lines])
 
 
 def list_effects(items: Mapping[str, Item], stops: bool) -> list[str]:

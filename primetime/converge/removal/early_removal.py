@@ -87,7 +87,7 @@ class EarlyRemoval:
         first = list(islice(commands, 1))
         if first and self._state.is_executing:
             items = {key: waiting.pop(key) for key in keys if key in waiting}
-            arguments = {"keys": list(items), "stopping": [], "is_last": False}
+            arguments = {"keys": list(items), "stopping": []}
             if items:
                 yield from self._announced(Withdrawal(items, "remove", lambda: {**arguments, "spared": spared()}))
         yield from chain(first, commands)

@@ -31,6 +31,13 @@ class Survey(TypedDict):
     command: list[str]
 
 
+class Outcome(TypedDict):
+    """`readers` has `restart` or `reload` for each service that still runs on a removed file."""
+
+    failures: list[str]
+    readers: dict[str, str]
+
+
 def begin(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -> None:
     """Record the items that a converge is about to make. `recorded` are the earlier ones, at their present places."""
     _store(_with_declared(recorded, declared))
@@ -94,20 +101,16 @@ def clear(keys: Sequence[str], place: str) -> None:
         kept_files.remove_empty_folders(Path(place))
 
 
-def remove(keys: Sequence[str], stopping: Sequence[str], spared: Spared, is_last: bool) -> None:
+def remove(keys: Sequence[str], stopping: Sequence[str], spared: Spared) -> Outcome:
     """Remove the items that are still as a converge has left them. Those in `stopping` are units, which stop first.
 
-    A service that reads one of the files gets it back if its next restart or reload fails. The call that `is_last`
-    makes up for those that no operation has made, and it alone reports what cannot be removed.
+    A service that reads one of the files gets it back if its next restart or reload fails.
     """
     claims = item_states.Claims(spared)
     removable = [item for item in _list_removable(keys) if not claims.include(item)]
     stopping_places = [item["place"] for item in _list(stopping)]
     failures = list(_remove(removable, stopping_places))
-    if is_last:
-        failures += _apply([item for item in _list(keys) if item["place"] not in stopping_places])
-    if is_last and failures:
-        sys.exit("\n".join(failures))
+    return {"failures": failures, "readers": _list_unfinished_readers(_list(keys))}
 
 
 def list_written_files() -> dict[str, tuple[str, str]]:
@@ -134,20 +137,6 @@ def _remove(items: Sequence[Item], stopping: Sequence[str]) -> Iterator[str]:
             yield f"{item['label']} cannot be removed: {getattr(error, 'strerror', None) or error}"
     if any("/systemd/" in item["place"] for item in items):
         units.run("systemctl", "daemon-reload")
-
-
-def _apply(items: Sequence[Item]) -> Iterator[str]:
-    """Restart or reload the services that still run on these files. Yield a message for each one that fails."""
-    for service, action in _list_unfinished_readers(items).items():
-        command = f"systemctl {action} {service}.service"
-        paths = [item["place"] for item in items if service in item["readers"]]
-        try:
-            if action == "reload":
-                on_host.reload(service, command, [], paths, "", "")
-            else:
-                on_host.start(service, command, [])
-        except SystemExit as failure:
-            yield str(failure)
 
 
 def _stop(unit: str) -> None:

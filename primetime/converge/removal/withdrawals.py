@@ -18,7 +18,7 @@ from primetime.converge.put_back.watch import list_undone
 from primetime.converge.removal import claims, early_removal, item_states, items, items_on_host, lasting
 from primetime.converge.removal.claims import Shape
 from primetime.converge.removal.declared import declarations_of
-from primetime.converge.removal.deletion_command import Withdrawal, list_effects
+from primetime.converge.removal.deletion_command import LastWithdrawal, Withdrawal, list_effects
 from primetime.converge.removal.item_states import (
     CRON_JOB,
     EDIT,
@@ -248,18 +248,20 @@ class Withdrawals:
         units = self._with_verdict(STOPS)
         others = self._with_verdict(GOES)
         if units:
-            arguments = partial(self._list_arguments, units, is_last=not others)
-            yield _step(Phase.REMOVE, units, Withdrawal(units, "remove", arguments, list_effects(units, True), True))
+            kind = Withdrawal if others else LastWithdrawal
+            arguments = partial(self._list_arguments, units, follows_roles=False)
+            command = kind(units, "remove", arguments, list_effects(units, stops=True), stops=True)
+            yield _step(Phase.REMOVE, units, command)
         if others:
-            arguments = partial(self._list_arguments, units | others, is_last=True, follows_roles=True)
-            yield _step(Phase.TIDY, others, Withdrawal(others, "remove", arguments, list_effects(others, False)))
+            arguments = partial(self._list_arguments, units | others, follows_roles=True)
+            command = LastWithdrawal(others, "remove", arguments, list_effects(others, stops=False))
+            yield _step(Phase.TIDY, others, command)
 
-    def _list_arguments(self, chosen: Mapping[str, Item], is_last: bool, follows_roles: bool = False) -> dict[str, Any]:
+    def _list_arguments(self, chosen: Mapping[str, Item], follows_roles: bool) -> dict[str, Any]:
         """While an operation is left undone, an old item may still stand in for it. Only access ends all the same."""
         must_wait = follows_roles and not self._are_roles_applied()
         keys = [key for key, item in chosen.items() if item_states.can_grant(item) or not must_wait]
-        stopping = list(self._with_verdict(STOPS))
-        return {"keys": keys, "stopping": stopping, "spared": self._list_spared(), "is_last": is_last}
+        return {"keys": keys, "stopping": list(self._with_verdict(STOPS)), "spared": self._list_spared()}
 
     def _are_roles_applied(self) -> bool:
         for data in self._operations:

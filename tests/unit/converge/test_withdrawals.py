@@ -104,7 +104,7 @@ class Host:
             if isinstance(command, str):
                 subprocess.run(command, shell=True, check=True)
             else:
-                failures += command.execute(self.state, None, {})[1].stderr_lines
+                failures += command.execute(self.state, self.state.inventory.get_host("a"), {})[1].stderr_lines
         return failures
 
     def look(self):
