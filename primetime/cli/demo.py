@@ -36,7 +36,7 @@ ON_EC2 = ("list", "extend", "end")
 ACTIONS = {
     "reset": (
         "restore the seeded state, without other data or faults",
-        ("topology", "take_over", "seed", "during_show", "allow_behind", "yes", "purge"),
+        ("topology", "take_over", "seed", "during_show", "allow_behind", "accept", "purge"),
     ),
     "list": ("list the demos on EC2", ("region",)),
     "extend": ("change the time at which a demo on EC2 ends", ("region", "expires")),
@@ -67,9 +67,7 @@ def _add_options(parser: argparse.ArgumentParser, of_action: bool = False) -> No
     add_during_show(parser)
     add_accept(parser)
     add_allow_behind(parser)
-    parser.add_argument(
-        "--yes", action="store_true", help="do not ask before a reset or an expiry of a cluster that up created"
-    )
+    parser.add_argument("--yes", action="store_true", help="in a script, answer the questions that lose nothing")
     parser.add_argument("--purge", action="store_true", help="let a reset delete real events that no backup has")
     parser.add_argument(
         "--updates", type=reading(count), default="1e5", help="number of events in the rehearsal (default: 1e5)"
@@ -124,7 +122,6 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         seed=arguments.seed,
         lifetime_s=arguments.expires,
         take_over=arguments.take_over,
-        yes=arguments.yes,
         purge=arguments.purge,
     )
     if arguments.what == "reset":

@@ -21,6 +21,7 @@ class Answer(StrEnum):
     LATER_EVENTS = "later-events"  # of a deleted show that a collector still accepts
     LOWER_LIMIT = "lower-limit"  # a size limit below what a host uses
     NEW_RECORD = "new-record"  # in the place of a damaged guard record
+    NO_DEMO = "no-demo"  # a cluster that is reset or expires like one
     OTHER_FILE = "other-file"  # has created the local cluster
     READMITTED_KEY = "readmitted-key"  # an operator's revoked one
     UNDONE_EDIT = "undone-edit"  # a colleague's, which was applied without a commit

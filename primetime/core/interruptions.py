@@ -19,12 +19,16 @@ class Interruption(NamedTuple):
 PARKING = Interruption("park the cluster")  # unlike all others, it lasts until somebody ends it
 
 
-@dataclass
+@dataclass(eq=False)
 class Listener:
     """The guard of one action. `judge` raises an error to refuse a plan."""
 
     judge: Callable[[Sequence[Interruption]], None]
     before_first_change: Callable[[], None] | None = None  # None again once it has been called
+
+    @property
+    def is_untouched(self) -> bool:
+        return self.before_first_change is not None
 
 
 _listeners: dict[str, list[Listener]] = {}  # by the name of the cluster; one action can call another
@@ -58,4 +62,4 @@ def announce_first_change(cluster: str) -> None:
 
 def is_untouched(cluster: str) -> bool:
     """Whether a command applies a topology, and has not announced its first change."""
-    return any(listener.before_first_change for listener in _listeners.get(cluster, ()))
+    return any(listener.is_untouched for listener in _listeners.get(cluster, ()))

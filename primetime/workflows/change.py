@@ -263,7 +263,7 @@ class Change:
 
     def record_commit(self) -> None:
         """Note that the checked commit was applied, wholly or in part."""
-        is_untouched = self.exit_code == 1 and self.listener.before_first_change is not None
+        is_untouched = self.exit_code == 1 and self.listener.is_untouched
         if self.seen.checks_checkout and not (self._dry or self._is_recorded or is_untouched):
             self._is_recorded = True
             origin_recording.record_checkout(self.review)

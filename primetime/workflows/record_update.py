@@ -61,11 +61,11 @@ def updating(
     try:
         yield
     except BaseException:
-        if not listener.before_first_change:
+        if not listener.is_untouched:
             try_to_store(during)  # a new cluster may not have existed at the beginning
         raise
     finally:
-        is_untouched = listener.before_first_change is not None
+        is_untouched = listener.is_untouched
         listener.before_first_change = None
     if is_untouched and has_failed():
         return

@@ -37,6 +37,6 @@ def test_a_reset_leaves_only_what_the_release_process_stores(tmp_path: Path) -> 
         cli.run("app", "deploy")
         bucket("put", "uploaded")
         assert "uploaded" in bucket("list")
-        cli.run("demo", "reset", "--yes", "--purge")
+        cli.run("demo", "reset", "--accept", "no-demo", "--purge")
         listed = bucket("list")
         assert "seeded" in listed and "uploaded" not in listed

@@ -10,7 +10,7 @@ import shlex
 
 ACTIONS = {
     "demo": ("demo", "lock commit"),
-    "demo reset": ("demo reset --yes", "destroys lock stops commit data"),
+    "demo reset": ("demo reset --accept no-demo", "destroys lock stops commit data"),
     "demo extend": ("demo extend <demo-1> --expires 1h", ""),
     "demo end": ("demo end <demo-1>", "destroys"),
     "up": ("up --yes [--plan <plan.json> --with <cache>]", "lock commit"),

@@ -49,7 +49,6 @@ class DemoOptions:
     seed: int | None = None
     lifetime_s: float | None = None
     take_over: bool = False
-    yes: bool = False
     purge: bool = False  # a reset of a cluster that is no demo may delete only copies
 
 
@@ -96,7 +95,7 @@ def reset(
 
     plan_reset(topology, options.take_over)
     seed = plant_seed.last_seed(topology.name) if options.seed is None else options.seed
-    confirm = partial(_confirm_if_no_demo, "a reset deletes all its events", options)
+    confirm = partial(_confirm_if_no_demo, "a reset deletes all its events")
     terms = Terms(take_over=options.take_over, confirm=confirm)
     with (
         changing(topology, "demo reset", overrides, terms) as change,
@@ -167,14 +166,15 @@ def topology_for(named: str, provider: str | None = None, groups: Sequence[str] 
 def _confirm_expiry(options: DemoOptions, change: Change) -> None:
     if options.lifetime_s:
         change.require_unprotected("--expires")
-        _confirm_if_no_demo("--expires deletes it", options, change)
+        _confirm_if_no_demo("--expires deletes it", change)
 
 
-def _confirm_if_no_demo(harm: str, options: DemoOptions, change: Change) -> None:
+def _confirm_if_no_demo(harm: str, change: Change) -> None:
     if change.record and not change.record.tightened_by(change.topology).is_exempt:
         topology = change.provider.topology
         reason = "has a show with a time" if change.record.is_demo else "was not created by demo"
-        confirmation.confirm(f"{topology.name} {reason}, and {harm}", "choose a demo with -t", yes=options.yes)
+        problem = f"{topology.name} {reason}, and {harm}"
+        confirmation.confirm(problem, "choose a demo with -t", option=confirmation.Answer.NO_DEMO.option)
 
 
 def _record_commit(change: Change, demo: Demo) -> None:

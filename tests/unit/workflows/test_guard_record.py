@@ -171,7 +171,8 @@ def test_a_cluster_that_is_no_demo_needs_a_confirmation(cluster, monkeypatch, li
     monkeypatch.setattr(Console, "ask", lambda *_: "")
     cache = {"roles": ["redis"], "memory_mb": 1024, "count": 1}
     cluster.declare(groups={"cache": cache, "extra": {**cache, "optional": True}})
-    assert [cluster.run(f"{line} {more}".split()) for more in ("--with extra", "--yes")] == ["not_confirmed", ADMITTED]
+    outcomes = [cluster.run(f"{line} {more}".split()) for more in ("--with extra", "--yes", "--accept no-demo")]
+    assert outcomes == ["not_confirmed", "not_confirmed", ADMITTED]
     assert not optional_groups.chosen(NAME)
     cluster_record.write(cluster.topology, "guards", "")
     cluster.apply("demo")

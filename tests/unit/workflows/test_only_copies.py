@@ -195,10 +195,10 @@ def test_a_reset_of_a_cluster_that_is_no_demo_keeps_real_events_unless_it_purges
     monkeypatch.setattr(local.demo_seed, "start_computing", admit)
     cluster.rehearse("edge-1")
     cluster.upload("web-1")  # a reset leaves it alone
-    assert cluster.run("demo", "reset", "--yes") == ADMITTED
+    assert cluster.run("demo", "reset", "--accept", "no-demo") == ADMITTED
     cluster.vote("edge-1")
-    assert cluster.run("demo", "reset", "--yes") == "only_copy"
-    assert cluster.run("demo", "reset", "--yes", "--purge") == ADMITTED
+    assert cluster.run("demo", "reset", "--accept", "no-demo") == "only_copy"
+    assert cluster.run("demo", "reset", "--accept", "no-demo", "--purge") == ADMITTED
 
 
 def test_the_recorded_protect_data_takes_purge_away(cluster):

@@ -75,7 +75,7 @@ class Walk:
         for name in (DEMO, CLOUD):
             self.prepare(name, "")
         with self.watching("timer", DEMO, {"hosts"}, must_delete=True), slipping(self.project, DEMO, "none"):
-            self.project.run(DEMO, "demo --no-stage --expires 15s --yes")
+            self.project.run(DEMO, "demo --no-stage --expires 15s --accept no-demo")
             self.project.file(DEMO).write_text(text_of(CLOUD, Rules()))
             timer = Path("/proc", str(expiry.waiting(DEMO).told()["pid"]), "cwd")
             wait_for(lambda: not timer.exists(), "the timer has ended", 300)
