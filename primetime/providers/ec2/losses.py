@@ -54,7 +54,7 @@ def find_losses(topology: Topology, existing: Mapping[Key, ExistingResource]) ->
 
 def list_only_copies(services: Aws, topology: Topology, existing: Mapping[Key, ExistingResource]) -> list[OnlyCopy]:
     """The contents of buckets and queues, and the secrets that a person has set."""
-    copies = []
+    copies: list[OnlyCopy] = []
     for resource in existing.values():
         if kinds.named(resource.kind).is_deletable and resource.kind not in REPLACEABLE:
             list_contents = _CONTENTS.get(resource.kind, _list_unknown)
