@@ -1,4 +1,4 @@
-#!lua
+#!lua flags=allow-oom
 -- Changes the basis of a poll's live counts. ARGV[1] is JSON (basis.py, repair.py and totals.py).
 -- Returns 1, or 0 if the counts are not in the state that the action needs.
 

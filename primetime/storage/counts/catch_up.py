@@ -44,7 +44,8 @@ class Spools:
     def counted(self) -> dict[str, str]:
         """Return Redis' valid positions by source."""
         keys = self.client.scan_iter("position:*", count=SCAN_COUNT)
-        sources = [source for source in (str(key).removeprefix("position:") for key in keys) if self._has(source)]
+        all_sources = (str(key).removeprefix("position:") for key in keys)
+        sources = list(filter(self._has, all_sources))
         pipeline = self.client.pipeline(transaction=False)
         for source in sources:
             pipeline.get(f"position:{source}")

@@ -30,6 +30,7 @@ from primetime.storage.tables import digests, evidence, ledger
 from primetime.storage.tables.forgotten import ForgottenViewers
 
 UNKNOWN = "/"  # the state of a Redis that is new, or has been emptied
+MAX_MEMORY_SHARE = 0.5
 CHECK_S = 1.0  # shorter than the pause of `forget` before it removes ballots
 
 _Receipt = tuple[bytes, bytes, int]  # the event, its digest and its time
@@ -64,6 +65,8 @@ class TotalsRepair:
         totals = dict(totals)
         gaps = [key for key in self.client.scan_iter("gap:*", count=catch_up.SCAN_COUNT) if POLL_GAP not in key]
         for show in self._suspects(totals):
+            if show not in totals:
+                self._require_room()
             self._require_same_events()
             counts = self._count(show, totals, meanwhile)
             self._require_same_events()
@@ -82,7 +85,13 @@ class TotalsRepair:
             stored.update(row.stored_by_show)
         lower = {show for show, events in stored.items() if int(totals.get(show) or 0) < events}
         trusted = set(totals) if self.state == UNKNOWN else set()
-        return sorted(lower - trusted - self.done)
+        return sorted(lower - trusted - self.done, reverse=True)  # the latest broadcast of a series first
+
+    def _require_room(self) -> None:
+        """The ballots of a whole season need not fit. The role's timer removes those of past shows again."""
+        memory = self.client.info("memory")
+        if 0 < memory["maxmemory"] * MAX_MEMORY_SHARE < memory["used_memory"]:
+            raise PrimetimeError("Redis is half full, so further shows wait until past ballots are removed")
 
     def _require_same_events(self) -> None:
         """An event that only one store has got would be missed, or counted twice."""

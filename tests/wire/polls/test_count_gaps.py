@@ -156,6 +156,17 @@ def test_after_a_restore_into_a_new_redis_a_reconciliation_finds_no_difference(c
     assert (compared.differences, cluster.totals()[0], operator.live()) == ([], "5", {"a": 1})
 
 
+def test_a_lost_show_is_not_counted_again_into_a_redis_that_is_half_full(cluster, server, monkeypatch):
+    monkeypatch.setattr(count_repairer, "QUIET_S", 0)
+    cluster.vote(OPENED_MS, ann="a").unlink()
+    admin = server.client()
+    admin.flushall()
+    for share, total in ((0.7, None), (0.1, "1")):
+        admin.config_set("maxmemory", round(admin.info("memory")["used_memory"] / share))
+        cluster.shipper.publisher.repair_totals()
+        assert cluster.totals()[0] == total
+
+
 def test_a_total_is_never_lowered_since_it_may_be_the_only_witness_of_lost_events(cluster, operator, monkeypatch):
     monkeypatch.setattr(count_repairer, "QUIET_S", 0)
     again = ballot("ann", "a")
