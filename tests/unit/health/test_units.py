@@ -136,6 +136,8 @@ def loaded(monkeypatch):
     shown = {
         "enabled.service": f"{RUNNING} UnitFileState=enabled FragmentPath=/lib/systemd/system/enabled.service",
         "own.service": f"{RUNNING} UnitFileState=static FragmentPath=/etc/systemd/system/own.service",
+        "postgresql@15-main.service": f"{RUNNING} UnitFileState=enabled-runtime",
+        "init-script.service": f"{RUNNING} UnitFileState=generated",
         "on-demand.service": f"{RUNNING} UnitFileState=static FragmentPath=/lib/systemd/system/on-demand.service",
         "getty@tty1.service": f"{RUNNING} UnitFileState=enabled",
         "ended.service": ENDED,
@@ -150,7 +152,12 @@ def loaded(monkeypatch):
 
 
 def test_daemons_are_the_running_services_that_a_role_or_person_has_installed(loaded):
-    assert units.list_daemons() == ["enabled.service", "own.service"]
+    assert units.list_daemons() == [
+        "enabled.service",
+        "own.service",
+        "postgresql@15-main.service",
+        "init-script.service",
+    ]
 
 
 def test_a_unit_that_is_not_installed_neither_matches_nor_is_stopped(loaded):
