@@ -69,7 +69,8 @@ class Baseline:
         while True:
             began = time.monotonic()
             given = answers.ask(due)
-            silences = [silence for probe in due if (silence := answers.find_silence(probe, given))]
+            findings = [answers.find_silence(probe, given) for probe in due]
+            silences = list(filter(None, findings))
             is_over = time.monotonic() >= deadline or 0 < idle_s <= idled_s
             if not silences or is_over or units.read([self._unit])[0].state in ("down", "crashing"):
                 return given, silences
@@ -115,9 +116,12 @@ def list_dependents(unit: str) -> list[str]:
     found = [unit]
     for name in found:
         [shown] = units.show([name], _RELATIONS)
-        named = {word for relation in _RELATIONS for word in shown[relation].split() if word.endswith(".service")}
+        related = " ".join(shown[relation] for relation in _RELATIONS).split()
+        named = {other for other in related if other.endswith(".service")}
         new = [other for other in sorted(named) if other not in found and not other.startswith(_WAITS_FOR_A_DISK)]
-        running = [other.name for other in units.read(new) if other.state == "up"] if new else []
+        if not new:
+            continue
+        running = [other.name for other in units.read(new) if other.state == "up"]
         kinds = units.show(running, ("Transient",))
         found += [other for other, kind in zip(running, kinds, strict=True) if kind["Transient"] != "yes"]
     return found[1:]

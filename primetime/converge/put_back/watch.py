@@ -246,7 +246,8 @@ class Watch:
         if self.may_refuse:
             expectation = replace(expectation, judge=None)
         expected = expectation.for_host(has_all_files=not self._list_later_writes())
-        if later := [name for name, other in _watches[this].items() if other is not self and other._is_ahead(this)]:
+        later = [name for name, other in _watches[this].items() if other is not self and other._is_ahead(this)]
+        if later:
             expected["later"] = later
         arguments = {"command": command.get_raw_value(), "versions": list_versions(this), **trial.arguments}
         if "roots" in arguments:
