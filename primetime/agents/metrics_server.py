@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 from typing import Any
@@ -28,10 +28,17 @@ class MetricsServer(DaemonThreadServer):
     """Serves the result of `rendered` at GET /metrics in Prometheus' text format, and 404 for other paths.
 
     Serves at most MAX_REQUESTS requests at once and drops the rest. `rendered` may raise Unavailable.
+    `json_pages` has the functions of further paths.
     """
 
-    def __init__(self, address: tuple[str, int], rendered: Callable[[], str]) -> None:
+    def __init__(
+        self,
+        address: tuple[str, int],
+        rendered: Callable[[], str],
+        json_pages: Mapping[str, Callable[[], str]] | None = None,
+    ) -> None:
         super().__init__(address, _Handler)
+        self.json_pages = json_pages or {}
         self.rendered = rendered
         self._slots = threading.BoundedSemaphore(MAX_REQUESTS)
 
@@ -58,6 +65,9 @@ class _Handler(BaseHTTPRequestHandler):
         self.connection.settimeout(CLIENT_TIMEOUT_S)
 
     def do_GET(self) -> None:
+        if page := self.server.json_pages.get(self.path):
+            self._respond(200, page(), "application/json")
+            return
         if self.path != "/metrics":
             self._respond(404, "not found: GET /metrics\n")
             return

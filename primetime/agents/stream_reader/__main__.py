@@ -24,6 +24,7 @@ from primetime.agents.metrics_server import MetricsServer
 from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.stream_reader.checkpoints import Checkpoints
 from primetime.agents.stream_reader.collector import Collector, Stopped
+from primetime.agents.stream_reader.delays import Delays
 from primetime.agents.stream_reader.reader import Reader, read
 from primetime.core import journal
 from primetime.core.files import sync_folder
@@ -92,7 +93,8 @@ def _create_flow(name: str, flow: Mapping[str, Any], config: Mapping[str, Any], 
     collector = Collector(config["collector"], stop, refused.add, _signer(config["token_key"]))
     checkpoints = Checkpoints(folder / f"{name}.json", f"{flow['region']}/{flow['stream']}")
     connect = partial(StreamsDriver, region=flow["region"])
-    return Flow(Reader(connect, flow["stream"], checkpoints, collector.send), refused)
+    delays = Delays(folder / f"{name}.delays")
+    return Flow(Reader(connect, flow["stream"], checkpoints, collector.send, delays), refused)
 
 
 def _run_flow(name: str, flow: Flow, stop: Event) -> None:
@@ -119,6 +121,10 @@ def _render_metrics(flows: Mapping[str, Flow]) -> str:
     return lines
 
 
+def _render_delays(flows: Mapping[str, Flow]) -> str:
+    return json.dumps({name: flow.reader.delays.to_json() for name, flow in flows.items()})
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(
         prog="primetime.agents.stream_reader", description="Send the events of streams to a collector."
@@ -133,7 +139,8 @@ def main() -> int:
     for thread in threads:
         thread.start()
     if config["metrics_port"]:
-        server = MetricsServer((config["metrics_address"], config["metrics_port"]), lambda: _render_metrics(flows))
+        address = config["metrics_address"], config["metrics_port"]
+        server = MetricsServer(address, partial(_render_metrics, flows), {"/delays": partial(_render_delays, flows)})
         threading.Thread(target=server.serve_forever, daemon=True).start()
     log.info("reading %s", ", ".join(flows) or "nothing: no flow has a stream as its source")
     stop.wait()

@@ -46,20 +46,25 @@ class Collector:
         self._connection: http.client.HTTPConnection | None = None
         self._last_error = ""
 
-    def send(self, events: list[bytes]) -> None:
-        """Return when every event is stored or permanently refused. Raises Stopped if `stop` is set before that."""
-        for batch in _batches(list(self._unwrap(events))):
+    def send(self, events: list[bytes]) -> int | None:
+        """Return when every event is stored or permanently refused. Raises Stopped if `stop` is set before that.
+
+        If some are another cluster's receipts, the result is the earliest time at which that one has received them.
+        """
+        unwrapped = list(self._unwrap(events))
+        for batch in _batches([event for event, _ in unwrapped]):
             for _, part in self._split_by_show(batch):
                 self._deliver(part)
+        return min((received_ms for _, received_ms in unwrapped if received_ms), default=None)
 
-    def _unwrap(self, lines: list[bytes]) -> Iterator[bytes]:
+    def _unwrap(self, lines: list[bytes]) -> Iterator[tuple[bytes, int | None]]:
         """Another cluster's flow sends receipts. Its unverified events must not get this reader's token."""
         for line in lines:
             receipt = receipts.parse(line)
             if not receipt:
-                yield line
+                yield line, None
             elif receipt.verified:
-                yield receipt.event
+                yield receipt.event, receipt.received_ms
             else:
                 self._on_refused(line, "the event was unverified where it was received")
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from primetime.agents.stream_reader.checkpoints import ENDED, Checkpoints
+from primetime.agents.stream_reader.delays import Delays
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.errors import AwsError
 from primetime.storage.kinesis.aggregation import deaggregate
@@ -57,12 +58,13 @@ class ShardState:
     unread_since_s: float  # when the first attempt at its next page was or is due
     behind_s: float = 0.0  # as Kinesis reported with the last page
     iterator: str = ""
+    read_until_ms: int = 0  # all of its records up to this time are delivered
 
 
 class Reader:
     """Reads `stream` and passes its events to `send`, which returns when a collector has stored them.
 
-    `connect` is retried until it returns a client.
+    `connect` is retried until it returns a client. `send` returns the earliest time of the receipts among the events.
     """
 
     def __init__(
@@ -70,13 +72,15 @@ class Reader:
         connect: Callable[[], StreamsDriver],
         stream: str,
         checkpoints: Checkpoints,
-        send: Callable[[list[bytes]], None],
+        send: Callable[[list[bytes]], int | None],
+        delays: Delays,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._connect = connect
         self._stream = stream
         self._checkpoints = checkpoints
         self._send = send
+        self.delays = delays
         self._clock = clock
         self._connected: StreamsDriver | None = None
         self._active: dict[str, ShardState] = {}  # replaced as a whole, because the metrics thread reads it
@@ -106,6 +110,8 @@ class Reader:
         for name, shard in self._active.items():
             if name in self._active and shard.schedule.due_s <= self._clock():
                 self._read_page(name, shard)
+        if self._unlisted_since_s is None:
+            self.delays.advance(min((shard.read_until_ms for shard in self._active.values()), default=0))
         due_s = min([self._listing.due_s, *(shard.schedule.due_s for shard in self._active.values())])
         return max(due_s - self._clock(), 0.0)
 
@@ -136,6 +142,7 @@ class Reader:
         return self._checkpoints.position(name) == ENDED
 
     def _read_page(self, name: str, shard: ShardState) -> None:
+        asked_ms = self.delays.now_ms()
         try:
             position = self._checkpoints.position(name)
             shard.iterator = shard.iterator or self._client.iterator(self._stream, name, position)
@@ -153,7 +160,8 @@ class Reader:
             shard.schedule.record_failure(self._clock(), f"{self._stream}: cannot read shard {name}", error)
             return
         events = [event for record in page.records for event in deaggregate(record)]
-        self._send(events)
+        if received_ms := self._send(events):
+            self.delays.note_receipt(received_ms)
         self.events += len(events)
         if not page.following:
             self._finish_shard(name)
@@ -161,6 +169,7 @@ class Reader:
         if page.last:
             self._checkpoints.save(name, page.last)
         shard.iterator = page.following
+        shard.read_until_ms = asked_ms - page.behind_ms
         shard.behind_s = page.behind_ms / 1000
         shard.unread_since_s = self._clock() + (BUSY_PAUSE_S if page.behind_ms else IDLE_PAUSE_S)
         shard.schedule.record_success(shard.unread_since_s)

@@ -7,9 +7,12 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.stream_reader.checkpoints import Checkpoints
+from primetime.agents.stream_reader.delays import Delays
 from primetime.agents.stream_reader.reader import Reader, read
 from primetime.drivers.aws.kinesis import StreamsDriver
 from tests.support.servers.kinesis_shards import THROTTLED, Shard, Stream, kinesis_stream
+
+EPOCH_S = 1000
 
 
 class Reading:
@@ -20,7 +23,8 @@ class Reading:
         self.events: list[bytes] = []
         connect = partial(StreamsDriver, region="eu-central-1")
         checkpoints = Checkpoints(folder / "partner.json", name)
-        self.reader = Reader(connect, name, checkpoints, self.events.extend, lambda: self.now_s)
+        delays = Delays(folder / "partner.delays", lambda: EPOCH_S + self.now_s)
+        self.reader = Reader(connect, name, checkpoints, self.events.extend, delays, lambda: self.now_s)
 
     def run(self, seconds: float) -> None:
         end_s = self.now_s + seconds
@@ -54,6 +58,28 @@ def test_a_failing_shard_does_not_stop_the_others(stream: Stream, reading: Readi
     stream.shards["a"].error = ""
     reading.run(10)
     assert reading.events == [b"b", b"c", b"a"]
+
+
+def test_a_failing_shard_and_a_restart_are_recorded_as_delays(stream: Stream, reading: Reading, tmp_path: Path) -> None:
+    def record(of: Reading) -> tuple[int, list[tuple[int, int]]]:
+        """Seconds since the test's start. The first delay is the time before the reader's first start."""
+        saved = of.reader.delays.to_json()
+        spans = [(since // 1000 - EPOCH_S, until // 1000 - EPOCH_S) for since, until, _ in saved["delays"][1:]]
+        return saved["read_until_ms"] // 1000 - EPOCH_S, spans
+
+    stream.shards = {"a": Shard([b"a"]), "b": Shard([b"b"])}
+    reading.run(5)
+    assert record(reading) == (4, [])
+    stream.shards["a"].error = THROTTLED
+    reading.run(10)
+    assert record(reading) == (4, [])
+    stream.shards["a"].error = ""
+    reading.run(5)
+    assert record(reading) == (19, [(4, 17)])
+    restarted = Reading(tmp_path)
+    restarted.now_s = 100
+    restarted.run(0.5)
+    assert record(restarted) == (100, [(4, 17), (19, 100)])
 
 
 def test_each_shard_has_its_own_pause(stream: Stream, reading: Reading) -> None:
