@@ -9,6 +9,8 @@ export interface Poll {
   /** "closing" is the grace period, in which votes on their way still count. */
   state: "unopened" | "open" | "closing" | "closed" | "final"
   final: boolean
+  /** A rehearsal is never final. When the show goes on air, the next round follows. Collectors before 0.13.0 omit it. */
+  rehearsal?: boolean
   /** The round, from 1. Collectors before 0.5.0 omit it. */
   round?: number
   /** Grows with each correction of the window and each new round. Collectors before 0.5.0 omit it. */

@@ -19,7 +19,7 @@ function draw(poll, onChoice) {
   const total = counts.reduce((sum, votes) => sum + votes, 0)
   document.body.dataset.state = poll.state
   document.querySelector("#question").textContent = poll.question
-  document.querySelector("#state").textContent = STATES[poll.state] + (total && !poll.final ? " · provisional" : "")
+  document.querySelector("#state").textContent = (poll.rehearsal ? "Rehearsal · " : "") + STATES[poll.state] + (total && !poll.final ? " · provisional" : "")
   if (list.dataset.choices !== JSON.stringify(poll.choices)) {
     list.dataset.choices = JSON.stringify(poll.choices)
     document.body.classList.toggle("many", poll.choices.length > 10)

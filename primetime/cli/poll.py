@@ -19,6 +19,14 @@ _ACTIONS = {
     "list": "list the stored shows, and their polls with their state",
     "token": "print a new token with which graphics read secret counts",
 }
+_KEEP_VOTES = {
+    "open": "let votes count that the poll has already, or that come before the broadcast",
+    "close": "confirm a doubtful time that adds votes",
+}
+_DROP_VOTES = {
+    "open": "leave out the votes of the open round, and begin a new one if it has any",
+    "close": "confirm a doubtful time that leaves out votes",
+}
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -40,19 +48,26 @@ def add(parser: argparse.ArgumentParser) -> None:
             )
         if name == "open":
             rounds.add_argument("--again", action="store_true", help="begin a new round, with the declared choices")
+            action.add_argument(
+                "--rehearsal",
+                action="store_true",
+                help="practise in a round that is never final, and ends on air",
+            )
         if name in ("open", "close"):
             action.add_argument(
                 "--at", metavar="TIME", help="set or move the time: 20:35:10 in the show's zone, now, 30s (ago) or +5m"
             )
-            action.add_argument(
-                "--yes", action="store_true", help="confirm a doubtful name or time; an open poll keeps its votes"
-            )
+            action.add_argument("--yes", action="store_true", help="confirm a doubtful name or time that moves no vote")
+            votes = action.add_mutually_exclusive_group()
+            votes.add_argument("--keep-votes", action="store_true", help=_KEEP_VOTES[name])
+            votes.add_argument("--drop-votes", action="store_true", help=_DROP_VOTES[name])
     actions["close"].add_argument(
         "--grace", type=reading(_grace_s), default=0.0, metavar="TIME", help="let votes count so much longer, as in 10s"
     )
     actions["result"].add_argument(
-        "--yes", action="store_true", help="record the result even if votes that do not count could change the winner"
+        "--as-counted", action="store_true", help="record the result even if a doubt could change the winner"
     )
+    actions["result"].add_argument("--yes", action="store_true", help="has no effect on the result: see --as-counted")
     actions["result"].add_argument("--wait", action="store_true", help="wait until the result is final")
     actions["result"].add_argument(
         "--timeout", type=reading(quantities.seconds), metavar="TIME", help="wait, but at most so long"

@@ -13,9 +13,10 @@ from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import extensions
 from primetime.providers.base import provider_for
-from primetime.shows.polls.doubts import faulty_warning, unverified_warning
+from primetime.shows.polls.doubts import describe_clock
 from primetime.shows.polls.lifecycle import describe
-from primetime.shows.polls.results import Standing, times_as_json
+from primetime.shows.polls.questions import faulty_warning, unverified_warning
+from primetime.shows.polls.results import REHEARSAL, Standing, times_as_json
 from primetime.shows.polls.stores import HBASE
 from primetime.shows.polls.times import format_shift, format_time, occasion, zone_of
 from primetime.shows.vote_results import spec_of
@@ -23,7 +24,7 @@ from primetime.storage.polls.records import Poll
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.shows import series
-from primetime.workflows import poll_list, poll_tokens, polls
+from primetime.workflows import poll_list, poll_target, poll_tokens, polls
 
 
 def run_action(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
@@ -34,17 +35,22 @@ def run_action(topology: Topology, arguments: argparse.Namespace, console: Conso
     if arguments.action == "list":
         return _list(live(topology), arguments.show, console)
     _require_show_and_poll(topology, arguments)
-    show = series.resolve_show(topology, arguments.show)
-    control = polls.PollControl(
-        partial(live, topology), show, arguments.poll, number=arguments.round, yes=arguments.yes
-    )
+    current = partial(live, topology)
+    show = poll_target.resolve_show(topology, current, arguments.show, arguments.poll, arguments.action)
     if arguments.action == "result":
+        control = polls.PollControl(current, show, arguments.poll, number=arguments.round)
         wait_s = arguments.timeout or (math.inf if arguments.wait else 0)
         print_result = partial(_print_result, topology, control, arguments, console)
-        return control.result(wait_s, console.progress, print_result, yes=arguments.yes).verdict.exit_code()
+        standing = control.result(wait_s, console.progress, print_result, as_counted=arguments.as_counted)
+        return standing.verdict.exit_code()
+    answers = {"yes": arguments.yes, "keep_votes": arguments.keep_votes, "drop_votes": arguments.drop_votes}
+    control = polls.PollControl(current, show, arguments.poll, number=arguments.round, **answers)
     announce = partial(_print_order, topology, control, arguments, console)
     if arguments.action == "open":
-        control.open(arguments.at, again=arguments.again, given_s=console.began_s, announce=announce)
+        rehearsal = arguments.rehearsal or None
+        control.open(
+            arguments.at, again=arguments.again, rehearsal=rehearsal, given_s=console.began_s, announce=announce
+        )
     else:
         control.close(arguments.grace, arguments.at, given_s=console.began_s, announce=announce)
     return 0
@@ -70,9 +76,11 @@ def _print_order(
     _print_conditions(poll, control.zone, console)
     mark = poll.closed or poll.opened
     assert mark
-    _print_clocks(mark.clocks, console)
+    for warning in _clock_warnings(mark.clocks):
+        console.print(warning)
     show = series.argument_for(topology, poll.show)
-    words = ("result", show, poll.name, "--wait") if poll.closed else ("close", show, poll.name)
+    is_closed = poll.closed and not (poll.is_rehearsal and arguments.action == "open")
+    words = ("result", show, poll.name, "--wait") if is_closed else ("close", show, poll.name)
     options = ("--round", str(poll.round)) if arguments.round else ()
     console.print(f"next: {topology.command('poll', *words, *options)}")
     console.result({**times_as_json(poll), "clocks_off_ms": mark.clocks})
@@ -113,25 +121,24 @@ def _print_result(
     topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, standing: Standing
 ) -> None:
     _print_votes(standing, control.zone, console)
-    _print_clocks(standing.clocks, console)
     page = None
     poll = standing.poll
     which = occasion(topology, poll, with_round=bool(arguments.round))
     _print_conditions(poll, control.zone, console)
-    if standing.unverified_could_decide:
-        console.print(unverified_warning(standing.unverified_voters))
-    if standing.faulty and standing.faulty_could_decide:
-        console.print(faulty_warning(standing.faulty))
+    for line in _describe_doubts(standing):
+        console.print(line)
     if poll.result:
         console.history_note = f"{_period(poll, control.zone)}; ballots {poll.result.ballots_sha256}"
         console.print(f"compared: {poll.result.compared[0]}")
         if arguments.output:
             page = control.export(standing, arguments.output)
             console.print(f"wrote {page}, and the ballots beside it")
-        if standing.verdict.is_proved:
+        if poll.is_rehearsal:
+            console.print(f"rehearsal: {_outcome(standing)} ({which}){_reservations(standing)}")
+        elif standing.verdict.is_proved:
             console.print(f"final: {_outcome(standing)} ({which})")
         else:
-            console.print(f"not proved: {_outcome(standing)} ({which}), but {'; '.join(standing.verdict.reasons)}")
+            console.print(f"not proved: {_outcome(standing)} ({which}){_reservations(standing)}")
     else:
         if arguments.output:
             console.print(f"nothing was written to {arguments.output}")
@@ -172,10 +179,29 @@ def _print_conditions(poll: Poll, zone: tzinfo | None, console: Console) -> None
         console.print("voters are not authenticated: that needs collector_tokens: required, or marked")
 
 
-def _print_clocks(off_ms: dict[str, int], console: Console) -> None:
-    for node, ahead_ms in off_ms.items():
-        offset = f"{abs(ahead_ms) / 1000:,.1f} s {'ahead' if ahead_ms > 0 else 'behind'}"
-        console.print(f"warning: the clock of {node} was {offset}, which shifts the period for its votes")
+def _describe_doubts(standing: Standing) -> list[str]:
+    """Warnings while there is no result. A recorded one has its doubts as a line of the proof."""
+    warnings = _clock_warnings(standing.clocks)
+    if standing.unverified_could_decide:
+        warnings.append(unverified_warning(standing.unverified_voters))
+    if standing.faulty and standing.faulty_could_decide:
+        warnings.append(faulty_warning(standing.faulty))
+    if not standing.poll.result:
+        return warnings
+    if standing.doubts is None:  # a result up to version 0.12.0
+        return [f"recorded although {warning.removeprefix('warning: ')}" for warning in warnings]
+    if standing.doubts_could_decide:
+        return [f"recorded as counted, although {standing.doubts}"]
+    return [f"harmless: {standing.doubts}"] if standing.doubts else []
+
+
+def _clock_warnings(off_ms: dict[str, int]) -> list[str]:
+    return [f"warning: {describe_clock(*clock)}, which shifts the period for its votes" for clock in off_ms.items()]
+
+
+def _reservations(standing: Standing) -> str:
+    reasons = [reason for reason in standing.verdict.reasons if reason != REHEARSAL]
+    return f", but {'; '.join(reasons)}" if reasons else ""
 
 
 def _outcome(standing: Standing) -> str:
@@ -195,10 +221,10 @@ def _choice_text(poll: Poll, choice: str) -> str:
 
 def _period(poll: Poll, zone: tzinfo | None) -> str:
     start = f"from {format_time(poll.opened_ms, zone)}" if poll.opened_ms else "from the start"
+    end = f" until {format_time(poll.closed_ms, zone)}" if poll.closed_ms else ""
     number = f", round {poll.round}" if poll.round > 1 else ""
-    return f"poll {poll.name} of {poll.show}{number}: votes count {start}" + (
-        f" until {format_time(poll.closed_ms, zone)}" if poll.closed_ms else ""
-    )
+    kind = ", a rehearsal" if poll.is_rehearsal else ""
+    return f"poll {poll.name} of {poll.show}{number}{kind}: votes count {start}{end}"
 
 
 def _list(inventory: Inventory, argument: str | None, console: Console) -> int:
@@ -221,7 +247,7 @@ def _list(inventory: Inventory, argument: str | None, console: Console) -> int:
 
 
 def _state_text(poll: Poll, now_ms: int, zone: tzinfo | None) -> str:
-    if poll.result and poll.result.reservations:
+    if poll.is_final and poll.result and poll.result.reservations:
         return "recorded, but votes may be missing"
     return describe(poll, now_ms, zone)
 

@@ -65,14 +65,14 @@ STEPS: tuple[Callable[..., str], ...] = (open_poll, close_poll, has_votes, is_fi
 
 def _result(seen: Observations, poll: str, wait_s: float) -> Standing:
     checks.none_is_missing(seen)  # also waits for the late votes
-    return _control(seen, poll).result(wait_s, seen.progress, yes=True)  # other traffic has stray votes
+    return _control(seen, poll).result(wait_s, seen.progress, as_counted=True)  # other traffic has stray votes
 
 
 def _control(seen: Observations, poll: str) -> PollControl:
     from primetime.workflows.polls import PollControl  # imported late: `check` only reads the steps
 
     assert seen.cluster.inventory
-    return PollControl(seen.cluster.inventory, seen.cluster.show, poll, SPEC, yes=True)
+    return PollControl(seen.cluster.inventory, seen.cluster.show, poll, SPEC, yes=True, keep_votes=True)
 
 
 def _describe(standing: Standing) -> str:

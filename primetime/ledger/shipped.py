@@ -46,6 +46,7 @@ class ShippingCheck:
     accounts: Sequence[Account] = ()
     files: Mapping[str, SurveyedSegment] = field(default_factory=dict)  # the segments in the spools
     totals: Mapping[str, int] = field(default_factory=dict)  # Redis' counts by show
+    spools: Mapping[str, Sequence[str]] = field(default_factory=dict)  # collector → the ULIDs of its spools
 
     @property
     def verdict(self) -> Verdict:
@@ -59,11 +60,18 @@ def longest_commit_ms(inventory: Inventory) -> int:
 
 
 def shipped_beyond(
-    inventory: Inventory, hbase: Hbase, show: str, until_ms: int, since_ms: int = 0, client: redis.Redis | None = None
+    inventory: Inventory,
+    hbase: Hbase,
+    show: str,
+    until_ms: int,
+    since_ms: int = 0,
+    client: redis.Redis | None = None,
+    later_ms: Mapping[str, int] | None = None,
 ) -> ShippingCheck:
     """Run `check_shipped` once on a cluster's spools, including the volumes of lost members."""
     survey = partial(_survey, inventory)
-    return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=longest_commit_ms(inventory))
+    commit_ms = longest_commit_ms(inventory)
+    return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=commit_ms, later_ms=later_ms)
 
 
 @on_controller
@@ -80,11 +88,13 @@ def check_shipped(
     *,
     client: redis.Redis | None = None,
     commit_ms: int = 0,
+    later_ms: Mapping[str, int] | None = None,
 ) -> ShippingCheck:
     """Check the events that were received from `since_ms` to `until_ms`, by their collectors' clocks.
 
     A loss counts unless it is known to lie outside of that period. Redis is a further witness if it answers, and the
     only one of a lost spool on hosts of version 0.3.0. This does not show that HBase still has the events.
+    `later_ms` lengthens the period for the backlog of some collectors.
     """
     table = hbase.identity()
     counts = redis_progress.read(client)
@@ -92,7 +102,9 @@ def check_shipped(
     accounts, spools = read_accounts(hbase, lambda positions: survey(positions | {"redis": {}}), counts)
     files = {name: file for spool in spools for name, file in spool.segments.items()}
     period = _Period(hbase, files, since_ms, until_ms)
-    waiting = list(_reasons_to_wait(accounts, spools, until_ms, commit_ms))
+    later_ms = later_ms or {}
+    backlogs = {spool.node: _backlog(accounts, spool, until_ms + later_ms.get(spool.node, 0)) for spool in spools}
+    waiting = list(_reasons_to_wait(accounts, spools, backlogs, until_ms + commit_ms))
     waiting += [
         f"{account.node}: {account.segment} must be shipped again, because the table events was replaced"
         for account in accounts.segments
@@ -117,12 +129,13 @@ def check_shipped(
         compared=(compared, *period.reservations(accounts)),
         lost=tuple(lost),
         waiting=tuple(waiting),
-        backlog=sum(_backlog(accounts, spool, until_ms) for spool in spools),
+        backlog=sum(backlogs.values()),
         read=sum(account.row.read_by_show.get(show, 0) for account in accounts.segments),
         table=table,
         accounts=accounts.segments,
         files=files,
         totals=counts.totals,
+        spools={spool.node: spool.spools for spool in spools if not spool.trouble},
     )
 
 
@@ -144,15 +157,15 @@ def _backlog(accounts: Accounts, spool: SurveyedSpool, until_ms: int) -> int:
 
 
 def _reasons_to_wait(
-    accounts: Accounts, spools: Sequence[SurveyedSpool], until_ms: int, commit_ms: int
+    accounts: Accounts, spools: Sequence[SurveyedSpool], backlogs: Mapping[str, int], committed_ms: int
 ) -> Iterator[str]:
     for node in accounts.elsewhere:
         yield f"{node}: its spool is in use, but the host is not in the topology"
     for spool in spools:
-        if events := _backlog(accounts, spool, until_ms):
+        if events := backlogs[spool.node]:
             yield f"{spool.node}: {plural(events, 'event waits', 'events wait')} in its spool"
-        elif not spool.trouble and spool.at_ms < until_ms + commit_ms:
-            yield f"{spool.node}: by its clock, events may arrive for {until_ms + commit_ms - spool.at_ms:,} ms"
+        elif not spool.trouble and spool.at_ms < committed_ms:
+            yield f"{spool.node}: by its clock, events may arrive for {committed_ms - spool.at_ms:,} ms"
 
 
 @dataclass(frozen=True)

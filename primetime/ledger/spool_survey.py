@@ -130,9 +130,20 @@ def pending(inventory: Inventory, positions: Mapping[str, str]) -> Iterator[tupl
     """(digest, received_ms) of the events that Redis has yet to count after these positions. Raises PrimetimeError."""
     shippers = {node.name for node in inventory.topology.in_group("shipper")}
     for node in sorted(shippers - _launching_members(inventory)):
-        for line in _run_survey(inventory, node, positions, "--pending").splitlines():
-            identity, received_ms = line.split()
-            yield bytes.fromhex(identity), int(received_ms)
+        yield from _pending_on(inventory, node, positions)
+
+
+@on_controller
+def received_in(inventory: Inventory, node: str, periods: Sequence[tuple[int, int]]) -> list[bytes]:
+    """The digests of the events of these times that are still in a collector's spool. Raises PrimetimeError."""
+    events = _pending_on(inventory, node, {})
+    return [digest for digest, at_ms in events if any(start <= at_ms < end for start, end in periods)]
+
+
+def _pending_on(inventory: Inventory, node: str, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:
+    for line in _run_survey(inventory, node, positions, "--pending").splitlines():
+        identity, received_ms = line.split()
+        yield bytes.fromhex(identity), int(received_ms)
 
 
 def restart(inventory: Inventory, node: str) -> None:

@@ -31,7 +31,7 @@ class Result:
     unverified: Mapping[str, int]
     question: str = ""
     labels: Mapping[str, str] = field(default_factory=dict)
-    basis: str = "live"  # or, from HBase: final, provisional, period
+    basis: str = "live"  # or, from HBase: final, provisional, period, rehearsal
 
     @property
     def choices(self) -> list[str]:

@@ -115,7 +115,7 @@ class _PollActions:
             standing = None
             if self._room.store_answers():
                 with suppress(NoStore):
-                    standing = self._control(poll.name).result(LOOK_S, yes=self._room.is_demo)
+                    standing = self._control(poll.name).result(LOOK_S, as_counted=self._room.is_demo)
             return standing is not None and (standing.is_final or standing.is_held or standing.verdict.is_failed)
 
         def awaited() -> str:

@@ -164,7 +164,8 @@ def _serve(
     cluster = ClusterControl(inventory, follow, read.books.note)
     audience = Audience(billing.show, collectors, headers=signed, room=room)
     voters = audience if billing.vote_at or cluster.local else None
-    control = partial(PollControl, lambda: live(cluster.inventory.topology), billing.show, yes=True)  # a key answers
+    answering = partial(PollControl, yes=True, keep_votes=True, drop_votes=True)  # a key answers every question
+    control = partial(answering, lambda: live(cluster.inventory.topology), billing.show)
     actions = with_poll_actions(room, audience, control)
     director = Director(cluster, kept, billing.goal, actions, room)
     for mend, node in director.repair_all():

@@ -10,6 +10,7 @@ from primetime.core.errors import UsageError
 from primetime.core.verdict import Verdict
 from primetime.inventory.model import Inventory
 from primetime.shows.polls import cluster_stores
+from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S
 from primetime.shows.polls.stores import HBASE, Stores
 from primetime.shows.retention import find_stored, received_shows
@@ -37,7 +38,7 @@ def list_polls(inventory: Inventory, show: str = "") -> Listing:
         if show in ("", name) and topology.poll_specs:
             polls[name] = {poll: Poll(name, poll, spec) for poll, spec in topology.poll_specs.items()}
     for (name, poll), recorded in parse_polls(stores.records).items():
-        polls.setdefault(name, {})[poll] = recorded
+        polls.setdefault(name, {})[poll] = recorded.current(Clocks().now_ms())
     if show and not polls:
         series.require_show(topology, show)
     unread = tuple(f"{store} does not answer, and may have more ({cause})" for store, cause in stores.failures.items())

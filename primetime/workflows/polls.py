@@ -7,37 +7,31 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import cached_property
 from pathlib import Path
 
-from primetime.core import notices, urgency
-from primetime.core.confirmation import confirm
-from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core import confirmation, notices, urgency
+from primetime.core.confirmation import YES, confirm
+from primetime.core.errors import PrimetimeError
 from primetime.core.poll_spec import PollSpec
 from primetime.core.progress import SILENT, Progress
-from primetime.core.suggestions import suggestion
-from primetime.core.verdict import Verdict
-from primetime.core.waiting import pause
+from primetime.core.refusals import NotConfirmed
 from primetime.inventory.clients.hbase import hbase_of
-from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.model import Inventory
-from primetime.inventory.records.applied_polls import find_newer_spec
-from primetime.shows.polls import clocks, cluster_stores, doubts, lifecycle, results, times
+from primetime.shows.polls import cluster_stores, doubts, lifecycle, questions, times
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
-from primetime.shows.polls.count_jobs import Readings, count_finally, count_so_far
 from primetime.shows.polls.lifecycle import Order
+from primetime.shows.polls.questions import DROP_VOTES, KEEP_VOTES, Question
 from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
 from primetime.shows.polls.table import VoteTable
-from primetime.shows.vote_results import spec_of
-from primetime.storage.classify import MAX_POLL
-from primetime.storage.polls import in_hbase, in_warehouse
+from primetime.storage.polls import in_hbase
 from primetime.storage.polls.records import CLOSED, OPENED, Poll, parse_polls
-from primetime.topology.shows import series
 from primetime.workflows import live_counts
 from primetime.workflows.changing import changing
+from primetime.workflows.poll_results import ResultRequest
+from primetime.workflows.poll_target import PollTarget, read_clocks
 
-RETRY_S = 0.3
+Write = Callable[[Stores, Poll, Order], Poll]
 
 
 def _ignore(answer: object) -> None:
@@ -45,10 +39,10 @@ def _ignore(answer: object) -> None:
 
 
 class PollControl:
-    """One poll of a broadcast. `current` returns the inventory, which may change while a result is awaited.
+    """The actions on one poll. The arguments up to `number` are those of `PollTarget`.
 
-    `spec` describes a poll that the topology does not declare. `number` chooses a round other than the latest. `yes`
-    answers the questions about a doubtful opening or closing, and lets a repeated opening keep the earlier votes.
+    `yes` answers the questions about an order that move no vote. `keep_votes` answers those that let votes count, and
+    `drop_votes` those that leave votes out.
 
     An action passes its answer to `announce` as soon as that is recorded, and then does the work that can wait.
     """
@@ -62,25 +56,20 @@ class PollControl:
         *,
         number: int | None = None,
         yes: bool = False,
+        keep_votes: bool = False,
+        drop_votes: bool = False,
     ) -> None:
-        if len(name) > MAX_POLL:
-            raise UsageError(f"no vote can name poll {name}", hint=f"give it a name of up to {MAX_POLL} characters")
-        self._current_inventory, self._show, self._name = current, show, name
-        self._round, self._yes = number, yes
-        self._inventory = current()
-        self._topology = self._inventory.topology
-        self._given_spec = spec
-        self.zone = times.zone_of(self._topology, show)
-
-    @cached_property
-    def _spec(self) -> PollSpec | None:
-        return self._given_spec or find_newer_spec(self._topology, self._name) or spec_of(self._topology, self._name)
+        self._target = PollTarget(current, show, name, spec, number)
+        self._topology = self._target.topology
+        self._answers = {YES: yes, KEEP_VOTES: keep_votes, DROP_VOTES: drop_votes}
+        self.zone = self._target.zone
 
     def open(
         self,
         at: str | None = None,
         *,
         again: bool = False,
+        rehearsal: bool | None = False,
         keep_round: bool = False,
         given_s: float | None = None,
         announce: Callable[[Poll], None] = _ignore,
@@ -88,41 +77,110 @@ class PollControl:
         """Open the poll at `at`, or at the monotonic time `given_s`, or now. UsageError if it was closed.
 
         If it is open and has votes, this asks whether to begin a new round, unless it is to `keep_round`. With a chosen
-        round, `again` begins the one after it at most once, however often it is repeated.
+        round, `again` begins the one after it at most once, however often it is repeated. With `rehearsal=None`, the
+        operator is offered one before the broadcast.
         """
+        target = self._target
+        given_s = given_s or time.monotonic()
+        is_rehearsal = self._confirm_broadcast(rehearsal)
         is_new_round = again
+
+        def select(stores: Stores) -> Poll:
+            """The opening after a rehearsal is an ordinary one, also with `again`."""
+            nonlocal is_new_round
+            poll = target.selected_round(stores) if is_rehearsal else target.real_round(stores)
+            is_after_rehearsal = poll.earlier and (not poll.marks or poll.round > (target.round or poll.round))
+            if is_after_rehearsal and not is_rehearsal:
+                is_new_round = False
+            return poll
+
+        def prepare(order: Order) -> Order:
+            if is_rehearsal:
+                return replace(order, is_rehearsal=True, ends_ms=times.end_of_rehearsal(target.broadcast, order.at_ms))
+            return replace(order, keeps_votes=self._answers[KEEP_VOTES])
+
+        def ask(stores: Stores, poll: Poll, order: Order) -> list[Question | None]:
+            opening = poll.following(target.spec or poll.spec) if is_new_round else poll
+            return [
+                questions.check_new_round(stores, poll, order) if is_new_round else None,
+                questions.check_overlap(stores, opening, order),
+                questions.check_stated_time(stores, opening, OPENED, order, target.broadcast),
+            ]
 
         def write(stores: Stores, poll: Poll, order: Order) -> Poll:
             nonlocal is_new_round
             latest = stores.poll(poll.name, poll.spec)
-            if again and poll.round < latest.round:
+            if (is_new_round or is_rehearsal) and poll.round < latest.round:
                 return lifecycle.complete_new_round(stores, latest)
-            if not (is_new_round or keep_round):
+            if is_rehearsal:
+                is_new_round = is_new_round or self._confirm_rehearsal(poll, order)
+            elif not (is_new_round or keep_round):
                 is_new_round = self._confirm_new_round(stores, poll, order)
             if is_new_round:
-                return lifecycle.open_again(stores, poll, self._spec or poll.spec, order)
-            return lifecycle.open_poll(stores, poll, order)
+                return lifecycle.open_again(stores, poll, target.spec or poll.spec, order)
+            opened = lifecycle.open_poll(stores, poll, order)
+            if order.keeps_votes and doubts.off_air_until(opened, target.broadcast) and HBASE not in stores.failures:
+                return lifecycle.keep_votes(stores, opened, order)
+            return opened
 
-        with self._giving_order("open", write, at, given_s, again=again) as (before, poll, order):
-            new_round = self._command("open", "--again")
-            if (poll.round, poll.opened) == (before.round, before.opened):
-                state = lifecycle.describe(
-                    replace(poll, closed=None) if at is None else poll, order.clocks.now_ms(), self.zone
-                )
-                notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
-            if self._spec and poll.spec != self._spec:
-                notices.send(
-                    f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}"
-                )
+        with self._giving_order("open", at, given_s, select, prepare, ask, write) as (before, poll, order):
+            self._warn_of_opening(before, poll, order)
             announce(poll)
         return poll
 
+    def _confirm_broadcast(self, rehearsal: bool | None) -> bool:
+        """Ask before an opening off air, unless it is a rehearsal. Returns whether it is one. Raises NotConfirmed."""
+        now = datetime.now(UTC)
+        problem = times.why_not_on_air(self._topology, self._target.show, now)
+        if not problem:
+            return bool(rehearsal)
+        if not times.is_ahead(self._topology, self._target.show, now):
+            confirm(problem.message, problem.hint, yes=self._answers[YES])
+            return bool(rehearsal)
+        if rehearsal or self._answers[KEEP_VOTES]:
+            return bool(rehearsal)
+        if rehearsal is None and confirmation.can_ask() and not self._answers[YES]:
+            try:
+                confirm(f"{problem.message}, so this opens a rehearsal", "")
+            except NotConfirmed:
+                confirm(f"{problem.message}, and this opens a real round", "add --rehearsal to practise")
+                return False
+            return True
+        hint = f"add --rehearsal to practise, or {KEEP_VOTES} for a real round whose votes count from now on"
+        confirm(problem.message, hint, yes=self._answers[YES])
+        return False
+
+    def _confirm_rehearsal(self, poll: Poll, order: Order) -> bool:
+        """Whether a rehearsal is to begin a new round. It replaces a real one only on purpose. Raises NotConfirmed."""
+        if poll.is_rehearsal:
+            return poll.window.closed_ms <= order.given_ms
+        if poll.marks:
+            state = lifecycle.describe(poll, order.given_ms, self.zone)
+            problem = f"round {poll.round} of poll {poll.name} is a real one and {state}"
+            confirm(f"{problem}, but phones would show the rehearsal instead", "check the name", option="--again")
+        return True
+
     def _confirm_new_round(self, stores: Stores, poll: Poll, order: Order) -> bool:
         """Whether a repeated opening is to begin a new round. Raises NotConfirmed."""
-        earlier = "" if self._yes else doubts.describe_earlier_votes(stores, poll, order)
+        earlier = "" if self._answers[KEEP_VOTES] else questions.describe_earlier_votes(stores, poll, order)
         if earlier:
-            confirm(f"{earlier}, so this needs a new round without them", "add --yes to keep them", option="--again")
+            problem = f"{earlier}, so this needs a new round without them"
+            confirm(problem, f"add {KEEP_VOTES} to keep them", yes=self._answers[DROP_VOTES], option=DROP_VOTES)
         return bool(earlier)
+
+    def _warn_of_opening(self, before: Poll, poll: Poll, order: Order) -> None:
+        target = self._target
+        new_round = target.command("open", "--again", *(["--rehearsal"] if poll.is_rehearsal else []))
+        if (poll.round, poll.opened) == (before.round, before.opened):
+            shown = poll if order.is_stated else replace(poll, closed=None)
+            state = lifecycle.describe(shown, order.clocks.now_ms(), self.zone)
+            notices.send(f"warning: poll {poll.name} is already {state}: for a new round, run {new_round}")
+        if target.spec and poll.spec != target.spec:
+            notices.send(f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}")
+        if begins_ms := doubts.off_air_until(poll, target.broadcast):
+            begins = times.format_time(begins_ms, self.zone)
+            keep = target.command("open", KEEP_VOTES)
+            notices.send(f"warning: votes before {begins} may hold back the result: if they count, run {keep}")
 
     def close(
         self,
@@ -133,69 +191,90 @@ class PollControl:
         announce: Callable[[Poll], None] = _ignore,
     ) -> Poll:
         """Close the poll `grace_s` after `at`, or after the monotonic time `given_s`, or from now."""
+        target = self._target
+        is_checked = False
 
-        def write(stores: Stores, before: Poll, order: Order) -> Poll:
-            if not before.marks:
-                known = "was never opened" if stores.has_all_records else "has no opening in the store that answers"
-                others = [name for (_, name), other in parse_polls(stores.records).items() if not other.closed]
-                problem = f"poll {before.name} {known}{f', unlike {others[0]}' if others else ''}"
-                hint = f"its result will need the time of the opening, from {self._command('open', '--at', 'TIME')}"
-                # The silent store may have the opening, and an outage must not keep a poll open.
-                confirm(problem, hint, yes=self._yes or not stores.has_all_records)
-            return lifecycle.close_poll(stores, before, order)
+        def select(stores: Stores) -> Poll:
+            nonlocal is_checked
+            poll = target.selected_round(stores)
+            problem = times.why_not_on_air(self._topology, target.show, datetime.now(UTC))
+            if problem and not (poll.is_rehearsal or is_checked):
+                # A show may outlast its overrun. Only one that is on air can have been meant instead.
+                is_plain = not times.is_any_on_air(self._topology, datetime.now(UTC))
+                confirm(problem.message, problem.hint, yes=self._answers[YES] or is_plain)
+            is_checked = True
+            return poll
 
-        with self._giving_order("close", write, at, given_s, grace_s=grace_s) as (before, poll, order):
+        def prepare(order: Order) -> Order:
+            return replace(order, at_ms=order.at_ms + round(grace_s * 1000))
+
+        def ask(stores: Stores, poll: Poll, order: Order) -> list[Question | None]:
+            return [questions.check_stated_time(stores, poll, CLOSED, order, target.broadcast)]
+
+        with self._giving_order("close", at, given_s, select, prepare, ask, self._close) as (before, poll, order):
             if poll.closed == before.closed:
-                wanted = self._command("close", "--at", times.utc(order.at_ms))
+                wanted = target.command("close", "--at", times.utc(order.at_ms))
                 move = "" if poll.result or at else f": to move that, run {wanted}"
                 state = lifecycle.describe(poll, order.clocks.now_ms(), self.zone)
                 notices.send(f"warning: poll {poll.name} is already {state}{move}")
             announce(poll)
         return poll
 
+    def _close(self, stores: Stores, before: Poll, order: Order) -> Poll:
+        if not before.marks:
+            known = "was never opened" if stores.has_all_records else "has no opening in the store that answers"
+            others = [name for (_, name), other in parse_polls(stores.records).items() if not other.closed]
+            problem = f"poll {before.name} {known}{f', unlike {others[0]}' if others else ''}"
+            state_time = self._target.command("open", "--at", "TIME")
+            hint = f"its result will need the time of the opening, from {state_time}"
+            # The silent store may have the opening, and an outage must not keep a poll open.
+            confirm(problem, hint, yes=self._answers[YES] or not stores.has_all_records)
+        return lifecycle.close_poll(stores, before, order)
+
     @contextmanager
     def _giving_order(
         self,
         action: str,
-        write: Callable[[Stores, Poll, Order], Poll],
         at: str | None,
         given_s: float | None,
-        *,
-        again: bool = False,
-        grace_s: float = 0,
+        select: Callable[[Stores], Poll],
+        prepare: Callable[[Order], Order],
+        ask: Callable[[Stores, Poll, Order], list[Question | None]],
+        write: Write,
     ) -> Iterator[tuple[Poll, Poll, Order]]:
         """Record an opening or closing. Yields (poll before, poll after, order). Delays do not move its time."""
+        target = self._target
         # Rounded up, so that a vote from just before the command is before it by its millisecond too.
         local_ms = int((time.time() - (time.monotonic() - given_s if given_s else 0)) * 1000) + 1
-        zone, order, doubted = self.zone, None, None
-        at_ms = local_ms if at is None else times.parse_time(at, zone, local_ms)
+        at_ms = local_ms if at is None else times.parse_time(at, self.zone, local_ms)
+        order = None
+        asked = None
         with changing(self._topology, f"poll {action}"):
-            # A show may outlast its overrun. Only one that is on air can have been meant instead.
-            is_plain_closing = action == "close" and not times.is_any_on_air(self._topology, datetime.now(UTC))
-            self._check_on_air(yes=self._yes or is_plain_closing)
             for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
-                collectors = self._ask_collectors()
+                collectors = target.ask_collectors()
                 try:
-                    with cluster_stores.loaded(self._inventory, self._show, timeout_s) as stores:
-                        before = self._selected_round(stores)
+                    with cluster_stores.loaded(target.inventory, target.show, timeout_s) as stores:
                         if not order:
-                            now = _read_clocks(collectors, stores)
+                            now = read_clocks(collectors, stores)
                             given_ms = local_ms + now.ahead_ms
-                            at_ms = given_ms if at is None else times.parse_time(at, zone, given_ms)
-                            order = Order(at_ms + round(grace_s * 1000), given_ms, now, at is not None, zone)
-                        if doubted is None and HBASE not in stores.failures:  # without HBase, such orders fail
-                            doubted = self._confirm_order(stores, before, action, order, again=again)
-                        is_first = action == "open" and not before.marks
-                        live_votes = doubts.count_unopened(stores, before) if is_first else 0
+                            at_ms = given_ms if at is None else times.parse_time(at, self.zone, given_ms)
+                            order = prepare(Order(at_ms, given_ms, now, at is not None, self.zone))
+                        before = select(stores)
+                        if asked is None and HBASE not in stores.failures:  # without HBase, such orders fail
+                            asked = self._confirm_all(ask(stores, before, order))
+                            if any(question.option == KEEP_VOTES for question in asked):
+                                order = replace(order, keeps_votes=True)
+                        is_first = action == "open" and not (before.marks or order.is_rehearsal)
+                        live_votes = questions.count_unopened(stores, before) if is_first else 0
                         poll = write(stores, before, order)
-                        if doubted:
-                            undo = self._command(action, "--at", times.utc(doubted[0].undo_ms))
+                        if asked:
+                            undo = target.command(action, "--at", times.utc(asked[0].undo_ms))
                             notices.send(f"if that was a mistake, run {undo}")
                         self._warn_of_failures(stores, poll)
                         try:
                             yield before, poll, order
                         finally:  # also if the answer's reader has exited
-                            live_counts.follow_order(self._inventory, stores, poll, now, zone)
+                            live_counts.follow_order(target.inventory, stores, poll, now, self.zone)
                             _upgrade_tables(stores)
                         if action == "close":
                             _warn_of_uncounted(stores, poll)
@@ -204,168 +283,28 @@ class PollControl:
                 except NoStore as error:
                     cause = error.message
                     if urgency.relax():
-                        self._inventory = self._current_inventory()
+                        target.find_hosts_again()
             raise NoStore(cause, f"start the store, then run the command again with --at '{times.utc(at_ms)}'")
 
-    def _confirm_order(
-        self, stores: Stores, poll: Poll, action: str, order: Order, *, again: bool
-    ) -> list[doubts.Doubt]:
-        """Ask before a doubtful `poll open` or `poll close`, and return the doubts. Raises NotConfirmed."""
-        changed = Poll(poll.show, poll.name, self._spec or poll.spec) if again else poll
-        kind, broadcast = OPENED if action == "open" else CLOSED, series.broadcast_named(self._topology, self._show)
-        checks = (
-            doubts.check_new_round(stores, poll, order) if again else None,
-            doubts.check_stated_time(stores, changed, kind, order, broadcast),
-        )
-        found = [doubt for doubt in checks if doubt]
-        for doubt in found:
-            confirm(doubt.problem, doubt.hint, yes=self._yes)
-        return found
+    def _confirm_all(self, checks: list[Question | None]) -> list[Question]:
+        """Ask the questions about an order, and return them. Raises NotConfirmed."""
+        asked = [question for question in checks if question]
+        for question in asked:
+            # An option that could move votes also answers where none are moved.
+            is_answered = any(self._answers.values()) if question.option == YES else self._answers[question.option]
+            confirm(question.problem, question.hint, yes=is_answered, option=question.option)
+        return asked
 
     def _warn_of_left_out(self, stores: Stores, poll: Poll, order: Order, live_votes: int | None) -> None:
-        broadcast = series.broadcast_named(self._topology, self._show)
-        if left_out := doubts.find_left_out(stores, poll, order, broadcast, live_votes):
+        if left_out := questions.find_left_out(stores, poll, order, self._target.broadcast, live_votes):
             since = times.format_time(left_out.since_ms, self.zone)
-            keep = self._command("open", "--at", times.utc(left_out.since_ms))
+            keep = self._target.command("open", "--at", times.utc(left_out.since_ms), KEEP_VOTES)
             notices.send(f"warning: this opening leaves out {left_out.votes} since {since}: to keep them, run {keep}")
-
-    def result(
-        self,
-        wait_s: float = 0,
-        progress: Progress = SILENT.progress,
-        announce: Callable[[Standing], None] = _ignore,
-        *,
-        yes: bool = False,
-    ) -> Standing:
-        """Return the final result, and record it if it is new. After `wait_s` or a loss, return a provisional one.
-
-        Without `yes`, it also stays provisional if uncounted votes could change the winner.
-        """
-        began_s = time.monotonic()
-        with changing(self._topology, "poll result"):
-            self._check_on_air(yes=True)
-            while True:
-                is_last = time.monotonic() >= began_s + wait_s
-                try:
-                    if standing := self._attempt_result(began_s + wait_s, progress, announce, yes=yes):
-                        return standing
-                except NoStore as error:
-                    if is_last:
-                        raise
-                    progress(f"waiting: {error.message}")
-                pause(min(RETRY_S + (time.monotonic() - began_s) / 30, SHORT_TIMEOUT_S))
-                self._inventory = self._current_inventory()
-
-    def _attempt_result(
-        self, until: float, progress: Progress, announce: Callable[[Standing], None], *, yes: bool
-    ) -> Standing | None:
-        """Try once to make the result final. None if it is worth trying again.
-
-        The order matters. The poll's records come first, since they fix its window, then the clocks, which show that it
-        is over. The spools are read before HBase is counted, because a vote only moves from a spool to HBase.
-        """
-        is_last, collectors = time.monotonic() >= until, self._ask_collectors()
-        with cluster_stores.loaded(self._inventory, self._show, LONG_TIMEOUT_S) as stores:
-            poll = lifecycle.settle(stores, self._selected_round(stores))
-            if not poll.result:
-                now = _read_clocks(collectors, stores)
-                verdict, held = self._finalize(stores, poll, now, until, progress, yes=yes)
-                poll = stores.refreshed(poll)
-            if poll.result:
-                return self._publish_result(stores, poll, announce)
-            if held:
-                announce(held)
-                return held
-            if is_last or verdict.is_failed:
-                announce(standing := count_so_far(self._inventory, poll, Readings.take(stores), verdict, now=now))
-                return standing
-            progress(f"waiting: {verdict.reasons[0]}")
-            return None
-
-    def _publish_result(self, stores: Stores, poll: Poll, announce: Callable[[Standing], None]) -> Standing:
-        if HBASE not in stores.copies and not self._round:
-            notices.send(f"warning: HBase does not answer, and may have a later round than round {poll.round}")
-        try:
-            announce(standing := results.final_standing(poll))
-        finally:
-            _copy_to_warehouse(self._inventory, stores)
-        return standing
-
-    def _finalize(
-        self, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress, *, yes: bool
-    ) -> tuple[Verdict, Standing | None]:
-        """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
-        if not (reason := results.why_not_due(stores, poll, now.now_ms(), self.zone)):
-            verdict, held, readings = count_finally(
-                self._inventory,
-                poll,
-                Readings.take(stores),
-                yes,
-                now=now,
-                wait_s=until - time.monotonic(),
-                progress=progress,
-            )
-            stores.copies, stores.failures = readings
-            if verdict is not None:
-                return verdict, held
-        return Verdict.not_proved(reason or results.why_not_due(stores, poll, now.now_ms())), None
-
-    @contextmanager
-    def table(self, *, exact: bool = False) -> Iterator[VoteTable]:
-        """The poll's votes as a table, which can be read during the block. This changes nothing."""
-        with closing(cluster_stores.connect(self._inventory, self._show, LONG_TIMEOUT_S)) as stores:
-            stores.load()
-            if HBASE in stores.failures:
-                raise NoStore(f"HBase does not answer ({stores.failures[HBASE]})", hint="start it")
-            poll = self._selected_round(stores)
-            yield VoteTable(stores.hbase, poll, stores.open_polls(poll), exact=exact)
-
-    def export(self, standing: Standing, output: Path) -> Path:
-        """Write the files for a notary, and return the page's path. The result must be final."""
-        from primetime.shows.polls import notary  # imported late: its templates would delay `poll close`
-
-        assert standing.poll.result
-        with closing(hbase_of(self._inventory)) as hbase:
-            pieces = in_hbase.read_ballots(hbase, self._show, standing.poll.result.ballots_sha256)
-            return notary.write(standing, pieces, self._topology.brand, output, self.zone or UTC)
-
-    def _selected_round(self, stores: Stores) -> Poll:
-        latest = self._latest_round(stores)
-        for poll in latest.rounds:
-            if poll.round == (self._round or latest.round):
-                return poll
-        stores.require_hbase()
-        raise UsageError(f"poll {self._name} has no round {self._round}", hint=f"its latest is round {latest.round}")
-
-    def _latest_round(self, stores: Stores) -> Poll:
-        """The latest recorded round, even if the poll is no longer declared, or else a new poll as declared."""
-        if recorded := parse_polls(stores.records).get((self._show, self._name)):
-            return recorded
-        series.require_show(self._topology, self._show)
-        if not self._spec:
-            hint = suggestion(self._name, self._topology.polls) or "declare it, as in polls: {final: [a, b]}"
-            raise UsageError(f"{self._topology.given} declares no poll {self._name}", hint=hint)
-        return Poll(self._show, self._name, self._spec)
-
-    def _ask_collectors(self) -> clocks.CollectorClocks:
-        inventory = self._inventory
-        nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
-        addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
-        return clocks.CollectorClocks(addresses)
-
-    def _command(self, action: str, *options: str) -> str:
-        number = ("--round", str(self._round)) if self._round and "--again" not in options else ()
-        show = series.argument_for(self._topology, self._show)
-        return self._topology.command("poll", action, show, self._name, *number, *options)
-
-    def _check_on_air(self, *, yes: bool) -> None:
-        if problem := times.why_not_on_air(self._topology, self._show, datetime.now(UTC)):
-            confirm(problem.message, problem.hint, yes=yes)
 
     def _warn_of_failures(self, stores: Stores, poll: Poll) -> None:
         command = self._topology.command
         effects = {
-            HBASE: f"Redis has it for round {poll.round}, and {self._command('result')} copies it",
+            HBASE: f"Redis has it for round {poll.round}, and {self._target.command('result')} copies it",
             REDIS: "HBase has it, and the live counts follow when Redis is back",
         }
         if any(mark.revision and "" in mark.tokens for _, mark in poll.marks[-1:]):
@@ -373,9 +312,43 @@ class PollControl:
         for store, cause in stores.failures.items():
             notices.send(f"warning: {store} has not recorded the time ({cause}). {effects[store]}")
 
+    def result(
+        self,
+        wait_s: float = 0,
+        progress: Progress = SILENT.progress,
+        announce: Callable[[Standing], None] = _ignore,
+        *,
+        as_counted: bool = False,
+    ) -> Standing:
+        """Return the final result, and record it if it is new. After `wait_s` or a loss, return a provisional one.
 
-def _read_clocks(collectors: clocks.CollectorClocks, stores: Stores) -> clocks.Clocks:
-    return collectors.agree_with(stores.client if REDIS in stores.copies else None)
+        Unless it is to be recorded `as_counted`, it also stays provisional if a doubt could change the winner.
+        """
+        request = ResultRequest(self._target, time.monotonic() + wait_s, progress, announce, as_counted)
+        with changing(self._topology, "poll result"):
+            if problem := times.why_not_on_air(self._topology, self._target.show, datetime.now(UTC)):
+                notices.send(f"{problem.message}: {problem.hint}")
+            return request.wait()
+
+    @contextmanager
+    def table(self, *, exact: bool = False) -> Iterator[VoteTable]:
+        """The poll's votes as a table, which can be read during the block. This changes nothing."""
+        target = self._target
+        with closing(cluster_stores.connect(target.inventory, target.show, LONG_TIMEOUT_S)) as stores:
+            stores.load()
+            if HBASE in stores.failures:
+                raise NoStore(f"HBase does not answer ({stores.failures[HBASE]})", hint="start it")
+            poll = target.selected_round(stores)
+            yield VoteTable(stores.hbase, poll, stores.open_polls(poll), exact=exact)
+
+    def export(self, standing: Standing, output: Path) -> Path:
+        """Write the files for a notary, and return the page's path. The result must be recorded."""
+        from primetime.shows.polls import notary  # imported late: its templates would delay `poll close`
+
+        assert standing.poll.result
+        with closing(hbase_of(self._target.inventory)) as hbase:
+            pieces = in_hbase.read_ballots(hbase, self._target.show, standing.poll.result.ballots_sha256)
+            return notary.write(standing, pieces, self._topology.brand, output, self.zone or UTC)
 
 
 def _upgrade_tables(stores: Stores) -> None:
@@ -387,18 +360,6 @@ def _upgrade_tables(stores: Stores) -> None:
 
 
 def _warn_of_uncounted(stores: Stores, poll: Poll) -> None:
-    for check in (doubts.check_live_counts, doubts.check_faulty_votes):
+    for check in (questions.check_live_counts, questions.check_faulty_votes):
         if warning := check(stores, poll):
             notices.send(warning)
-
-
-def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:
-    """Copy the show's final results to the warehouse, if there is one. A failure only warns."""
-    topology = inventory.topology
-    if topology.in_group("warehouse"):
-        try:
-            with warehouse_of(inventory) as postgres:
-                if not in_warehouse.copy_results(postgres, stores.records):
-                    raise PrimetimeError(f"it needs {topology.command('converge')}")
-        except PrimetimeError as error:
-            notices.send(f"warning: the warehouse lacks the result ({error.message}): run this again later")

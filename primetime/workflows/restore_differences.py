@@ -26,7 +26,7 @@ def compare_secrets(topology: Topology, backup: Backup) -> list[Problem]:
 
 def find_unfinished_polls(topology: Topology, hbase: Hbase) -> Iterator[Problem]:
     for poll in parse_polls(in_hbase.read(hbase)).values():
-        if poll.result:
+        if poll.result or poll.is_rehearsal:
             continue
         subject = f"the poll {poll.name} of {poll.show}"
         if poll.closed:

@@ -301,7 +301,7 @@ def test_the_steps_after_a_total_loss_bring_back_all_but_what_was_erased(walk: W
 
 
 def test_a_poll_that_was_closed_after_the_backup_gets_a_result_that_is_not_proved(walk: Walk) -> None:
-    result = walk.reader.json(f"primetime poll result {KEPT_SHOW} final --wait --yes", code=3)
+    result = walk.reader.json(f"primetime poll result {KEPT_SHOW} final --wait --as-counted", code=3)
     assert (result["final"], result["votes"]["a"], result["verdict"]["outcome"]) == (True, 2, "not_proved")
     assert "any later votes are lost" in str(result["verdict"]["reasons"])
 

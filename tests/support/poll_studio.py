@@ -135,7 +135,12 @@ class Studio(ExitStack):
     def _survey(self, inventory, node, script, positions, within_s):
         if node not in self.members.keys() - self.down:
             raise PrimetimeError(f"{node} does not answer")
-        return json.dumps(on_host.survey(Spool(self.members[node].spool), json.loads(positions)))
+        spool = Spool(self.members[node].spool)
+        if script.endswith("--pending"):
+            return "".join(
+                f"{digest.hex()} {at_ms}\n" for digest, at_ms in on_host.pending(spool, json.loads(positions))
+            )
+        return json.dumps(on_host.survey(spool, json.loads(positions)))
 
     def launch(self, name):
         self.members[name] = self.enter_context(

@@ -15,7 +15,7 @@ from primetime.core.event import ulid
 from primetime.core.poll_spec import PollSpec
 from primetime.core.verdict import Verdict
 from primetime.ledger.shipped import check_shipped
-from primetime.shows.polls import lifecycle, results
+from primetime.shows.polls import doubts, lifecycle, results
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import Stores
 from primetime.storage.spool.directory import ANSWERS_FILE, Spool
@@ -112,14 +112,15 @@ class Operator:
     def close(self, at_ms=CLOSED_MS, is_stated=False, **off_ms):
         return lifecycle.close_poll(*self.load(), order(at_ms, is_stated, **off_ms))
 
-    def result(self, clocks=Clocks, yes=True):
+    def result(self, clocks=Clocks, as_counted=True):
         stores, poll = self.load()
         poll = lifecycle.settle(stores, poll)
         if reason := results.why_not_due(stores, poll, clocks().now_ms()):
             verdict = Verdict.not_proved(reason)
         elif not poll.result:
             shipped = check_shipped(self.hbase, self.survey, SHOW, poll.closed_ms, poll.window.opened_ms)
-            verdict, held = results.record_result(stores, poll, clocks(), shipped, yes=yes)
+            known = results.Circumstances([*doubts.of_opening(poll, None), *doubts.of_clocks(poll, clocks().off_ms)])
+            verdict, held = results.record_result(stores, poll, clocks(), shipped, known, as_counted=as_counted)
             if held:
                 return held
             poll = stores.refreshed(poll)

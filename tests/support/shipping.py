@@ -47,8 +47,8 @@ def record(seq: int, events: list[bytes], received_ms: int = RECEIVED_MS, unveri
 class Writer:
     """One worker of a collector: writes a segment while holding its lock, seals it, or dies."""
 
-    def __init__(self, spool: Path, number: int = 1, worker: int = 0, reserve: int = 0) -> None:
-        self.name = f"{SPOOL}-w{worker:02d}-{number:010d}"
+    def __init__(self, spool: Path, number: int = 1, worker: int = 0, reserve: int = 0, name: str = SPOOL) -> None:
+        self.name = f"{name}-w{worker:02d}-{number:010d}"
         self.path = spool / f"{self.name}.open"
         self._spool = spool
         self.seq = self.events = self.bytes = 0

@@ -178,11 +178,11 @@ class Meeting:
                     return lifecycle.open_again(stores, poll, SPEC, order(next_ms()))
                 return lifecycle.open_poll(stores, poll, order(next_ms()))
 
-        def result(wait_s, yes):
+        def result(wait_s, as_counted):
             with self._lock:
                 if self.hbase.causes:
                     raise NoStore(STORE_ERROR)
-                return operator.result(yes=yes)
+                return operator.result(as_counted=as_counted)
 
         return SimpleNamespace(open=open_poll, close=lambda: operator.close(next_ms()), result=result)
 

@@ -32,7 +32,7 @@ export function openQuiz({ collector, show, name, ballot, posMs, now }) {
     const total = Object.values(poll.votes ?? {}).reduce((sum, votes) => sum + votes, 0)
     element("question").textContent = poll.question
     const state = isOpen && hasSeveral && !left ? "All votes used" : STATES[poll.state]
-    element("state").textContent = state + (total && !poll.final ? " · provisional" : "")
+    element("state").textContent = (poll.rehearsal ? "Rehearsal · " : "") + state + (total && !poll.final ? " · provisional" : "")
     if (list.dataset.choices !== JSON.stringify(poll.choices)) {
       list.dataset.choices = JSON.stringify(poll.choices)
       list.replaceChildren(...poll.choices.map((choice) => button(choice.label, "", () => vote(choice))))

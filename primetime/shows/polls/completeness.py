@@ -35,7 +35,7 @@ def count_and_compare(
 ) -> tuple[Count, Verdict]:
     """Count a closed poll whose spools are shipped. The verdict adds the table `events` to that of `shipped`."""
     stored = StoredEvents(hbase, shipped.accounts, shipped.totals)
-    summaries = _read_summaries(hbase, poll, {account.segment: account.row for account in shipped.accounts})
+    summaries = read_summaries(hbase, poll, {account.segment: account.row for account in shipped.accounts})
     if poll.show not in stored.erased.shows and summaries is not None:
         own = {origin: summary for origin, summary in summaries.items() if summary.may_have(poll.name)}
         periods = _periods_to_scan(poll, own.values(), _open_segment_starts(poll.show, shipped))
@@ -71,7 +71,7 @@ def periods_with_votes(hbase: Hbase, poll: Poll) -> Sequence[Period]:
     """The times of receipt that HBase must be asked for, to get all of a poll's votes."""
     summaries = None
     with suppress(HbaseUnavailable):  # the table `events` may answer without the others
-        summaries = _read_summaries(hbase, poll, rows := ledger.stored_counts(hbase))
+        summaries = read_summaries(hbase, poll, rows := ledger.stored_counts(hbase))
     if summaries is None:
         return ALL_TIME
     began_ms = {origin.partition("/")[0]: summary.first_ms for origin, summary in summaries.items()}
@@ -84,7 +84,7 @@ def periods_with_votes(hbase: Hbase, poll: Poll) -> Sequence[Period]:
     return _periods_to_scan(poll, own, starts)
 
 
-def _read_summaries(hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row]) -> dict[str, Summary] | None:
+def read_summaries(hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row]) -> dict[str, Summary] | None:
     """The show's summaries, except those of merged rows that do not name the poll.
 
     None if a finished segment lacks its summary. Version 0.4.0 wrote none, and backups have none.

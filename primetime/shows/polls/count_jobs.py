@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
@@ -12,10 +14,11 @@ from primetime.core.verdict import Verdict
 from primetime.core.waiting import pause
 from primetime.inventory.model import Inventory
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
+from primetime.ledger import spool_survey
 from primetime.ledger.shipped import ShippingCheck, longest_commit_ms, shipped_beyond, wait_for_backlog
-from primetime.shows.polls import clocks, cluster_stores, results
+from primetime.shows.polls import clocks, cluster_stores, doubts, results, streams
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S
-from primetime.shows.polls.results import Standing
+from primetime.shows.polls.results import AS_COUNTED, Circumstances, Standing
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.storage.polls.records import Poll, Records
 from primetime.topology.shows import series
@@ -39,7 +42,7 @@ def count_finally(
     inventory: Inventory,
     poll: Poll,
     readings: Readings,
-    yes: bool,
+    as_counted: bool,
     *,
     now: clocks.Clocks,
     wait_s: float,
@@ -49,15 +52,11 @@ def count_finally(
     verdict = held = None
     now = now.on_this_machine()
     until = time.monotonic() + wait_s
-    broadcast = series.broadcast_named(inventory.topology, poll.show)
     with closing(cluster_stores.connect(inventory, poll.show, LONG_TIMEOUT_S)) as stores:
         stores.copies, stores.failures = readings
         with stores.recording_failure(HBASE):
             cluster_stores.upgrade_tables(stores.hbase)
-            shipped = _await_shipping(inventory, stores, poll, now, until, progress)
-            if shipped.verdict.is_proved:
-                progress(COUNTING)
-            verdict, held = results.record_result(stores, poll, now, shipped, broadcast, yes=yes)
+            verdict, held = _count(inventory, stores, poll, now, until, progress, as_counted=as_counted)
         if stores.refreshed(poll).result:  # a job that was killed may have written it only to HBase
             stores.sync()
         return verdict, held, Readings.take(stores)
@@ -72,14 +71,40 @@ def count_so_far(
         return results.provisional_standing(stores, poll, now.on_this_machine(), verdict)
 
 
+def _count(
+    inventory: Inventory,
+    stores: Stores,
+    poll: Poll,
+    now: clocks.Clocks,
+    until: float,
+    progress: Progress,
+    *,
+    as_counted: bool,
+) -> tuple[Verdict, Standing | None]:
+    """Follow the votes on their way: from streams to spools, and from there to HBase."""
+    # A check during the last commits would only say "wait", and takes as long as waiting for them.
+    pause(max(0, poll.window.closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
+    deliveries = streams.check(inventory, poll.window)
+    if deliveries.waiting and not as_counted:
+        return Verdict.not_proved(f"{deliveries.waiting[0]}; to do without its votes, add {AS_COUNTED}"), None
+    broadcast = series.broadcast_named(inventory.topology, poll.show)
+    known = [*doubts.of_opening(poll, broadcast), *doubts.of_clocks(poll, now.off_ms), *deliveries.doubts]
+    later_ms = {} if as_counted else doubts.later_receipts(poll, known)
+    shipped = _await_shipping(inventory, stores, poll, later_ms, until, progress)
+    shipped = replace(shipped, compared=(*shipped.compared, *deliveries.waiting))
+    if shipped.verdict.is_proved:
+        progress(COUNTING)
+    circumstances = Circumstances(known, partial(spool_survey.received_in, inventory))
+    return results.record_result(stores, poll, now, shipped, circumstances, as_counted=as_counted)
+
+
 def _await_shipping(
-    inventory: Inventory, stores: Stores, poll: Poll, now: clocks.Clocks, until: float, progress: Progress
+    inventory: Inventory, stores: Stores, poll: Poll, later_ms: Mapping[str, int], until: float, progress: Progress
 ) -> ShippingCheck:
     """Check that the poll's votes have left the spools. If some have not, wait while the shippers advance."""
-    (opened_ms, closed_ms), client = poll.window[:2], stores.client if REDIS in stores.copies else None
-    # A check during the last commits would only say "wait", and takes as long as waiting for them.
-    pause(max(0, closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
-    check = partial(shipped_beyond, inventory, stores.hbase, poll.show, closed_ms, opened_ms, client)
+    opened_ms, closed_ms = poll.window[:2]
+    client = stores.client if REDIS in stores.copies else None
+    check = partial(shipped_beyond, inventory, stores.hbase, poll.show, closed_ms, opened_ms, client, later_ms)
     shipped, read_before = check(), -1
     until = min(until, time.monotonic() + LONG_TIMEOUT_S)  # the command then looks for new hosts and corrections
     while shipped.backlog and not shipped.lost and shipped.read > read_before and time.monotonic() < until:

@@ -10,21 +10,12 @@ from hashlib import sha256
 
 from isal import isal_zlib
 
-from primetime.shows.polls.ballots import FaultyVote, IsOpen, Part, Receipt, Sample, Scan, by_voter
+from primetime.shows.polls.ballots import FaultyVote, IsOpen, Part, Receipt, Sample, Scan
 from primetime.storage.hbase import Hbase
 from primetime.storage.hbase.encoding import Period
 from primetime.storage.polls import erased_votes
-from primetime.storage.polls.records import (
-    EARLY,
-    INVALID,
-    MALFORMED,
-    MISNAMED,
-    NEVER_MS,
-    STRAY,
-    FaultyVotes,
-    Poll,
-    Tally,
-)
+from primetime.storage.polls.records import NEVER_MS, Poll
+from primetime.storage.polls.tally import EARLY, INVALID, MALFORMED, MISNAMED, STRAY, FaultyVotes, Tally
 from primetime.storage.tables import ledger
 
 HEADER = "voter,recency,choice,received_ms,verified"
@@ -142,7 +133,7 @@ class Count:
         for part in scan.parts(hbase, periods, other_shows):
             if part.faulty:
                 faults.update(fault for *_, fault, _ in part.faulty)
-                _weigh(_mistakes(part), part.receipts(), self.faulty)
+                _weigh(mistakes(part), part.receipts(), self.faulty)
             compiled = judge.add_compiled(scan, part)
             rows = self._format(judge.add(part.receipts())) if compiled is None else compiled
             digest.update(rows)
@@ -191,20 +182,6 @@ def count_erased(poll: Poll, erased: dict[int, list[int]], identities: bytearray
     return reasons
 
 
-def weigh_early(hbase: Hbase, poll: Poll, since_ms: int) -> FaultyVotes:
-    """The effect that an opening at `since_ms` would have had on the votes. Raises HbaseUnavailable."""
-    effect = FaultyVotes()
-    for receipts in by_voter(hbase, poll, [(since_ms, poll.window.closed_ms)]):
-        early = [
-            (user, place, pos_ms, event_id, choice, digest, "early", received_ms)
-            for _, user, place, pos_ms, event_id, choice, digest, in_time, received_ms, verified in receipts
-            if choice and verified and not in_time
-        ]
-        if early:
-            _weigh(early, receipts, effect)
-    return effect
-
-
 def sample_faulty(hbase: Hbase, poll: Poll, is_open: IsOpen, sample: Sample) -> tuple[Tally, FaultyVotes, bool]:
     """The votes and the faulty votes so far, and whether they are projected from a part. Raises HbaseUnavailable."""
     scan = Scan(poll, is_open, sample)
@@ -213,7 +190,7 @@ def sample_faulty(hbase: Hbase, poll: Poll, is_open: IsOpen, sample: Sample) -> 
     for part in scan.parts(hbase, [poll.window[:2]], other_broadcasts(hbase, poll)):
         receipts = part.receipts()
         votes.update(choice for _, _, choice in _counted_votes(receipts).values())
-        _weigh(_mistakes(part), receipts, faulty)
+        _weigh(mistakes(part), receipts, faulty)
 
     def project(numbers: dict[str, int]) -> dict[str, int]:
         return {choice: round(number / scan.share) for choice, number in numbers.items()}
@@ -221,7 +198,7 @@ def sample_faulty(hbase: Hbase, poll: Poll, is_open: IsOpen, sample: Sample) -> 
     return Tally(project(votes)), FaultyVotes(project(faulty.gains), project(faulty.losses)), scan.share < 1
 
 
-def _mistakes(part: Part) -> list[FaultyVote]:
+def mistakes(part: Part) -> list[FaultyVote]:
     """The faulty votes, without those of earlier rounds."""
     return [vote for vote in part.faulty if vote[6] != EARLY]
 

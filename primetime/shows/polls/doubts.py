@@ -1,243 +1,220 @@
-"""Finds orders that look like mistakes, and results that unverified or faulty votes put in doubt."""
+"""The one rule for a final result: no known doubt could change the winner.
+
+Each source of doubt names the votes that it concerns. Any of them may have been meant to count, or not to count.
+"""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Mapping
-from contextlib import suppress
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-import redis
-
-from primetime.core.errors import PrimetimeError
-from primetime.core.paths import page
-from primetime.core.plurals import plural
-from primetime.shows.polls import live_counts
-from primetime.shows.polls.ballots import Sample, Scan, by_voter
-from primetime.shows.polls.counting import Count, sample_faulty, weigh_early
-from primetime.shows.polls.lifecycle import Order, window_after
-from primetime.shows.polls.stores import HBASE, REDIS, Stores
-from primetime.shows.polls.times import format_length, format_time
+from primetime.shows.polls.ballots import IsOpen, Part, Scan
+from primetime.shows.polls.clocks import TOLERANCE_MS
+from primetime.shows.polls.completeness import periods_with_votes
+from primetime.shows.polls.counting import Count, mistakes, other_broadcasts
+from primetime.shows.polls.times import format_length, start_of_recent
 from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import OPENED, FaultyVotes, Poll, Tally, parse_polls
+from primetime.storage.hbase.encoding import Period
+from primetime.storage.polls.records import Poll
+from primetime.storage.polls.tally import EARLY, FaultyVotes
 from primetime.topology.shows.schedule import Broadcast
 
-SAMPLE = Sample(events=10_000, seconds=2.0)  # a closing must not take as long as a count
-RECENT_MS = 3_600_000  # outside a broadcast
+UNVERIFIED = "unverified"
+FAULTY = "faulty"
+OFF_AIR = "off-air"
+MISTIMED = "mistimed"
+DELAYED = "delayed"
+KINDS = (UNVERIFIED, FAULTY, EARLY, OFF_AIR, MISTIMED, DELAYED)
 
 
 @dataclass(frozen=True)
 class Doubt:
-    """A reason to ask before an order. The same command with `--at` and the time `undo_ms` takes back its effect."""
+    """The votes with a time of receipt in `periods`. With a `node`, it concerns only those of that collector.
 
-    problem: str
-    hint: str
-    undo_ms: int
-
-
-class LeftOut(NamedTuple):
-    """The recent votes before a first opening, in words. An opening at `since_ms` keeps them."""
-
-    votes: str
-    since_ms: int
-
-
-def count_unopened(stores: Stores, poll: Poll) -> int | None:
-    """The live votes of a poll that nobody has opened, which its opening will delete. None if Redis cannot tell."""
-    live = _read_live(stores, poll, verified=True)
-    return None if live is None else sum(live.values())
-
-
-def find_left_out(
-    stores: Stores, poll: Poll, order: Order, broadcast: Broadcast | None, live_votes: int | None
-) -> LeftOut | None:
-    """The votes that a first opening leaves out, since the start of the broadcast or else of the last hour.
-
-    `live_votes` is the result of `count_unopened`. It stands in if HBase lacks votes.
+    `digests` has the events that the collector may have received, and is None while that is unknown.
     """
-    until_ms = min(poll.window.opened_ms, order.given_ms)
-    since_ms = _start_of_recent(broadcast, order.given_ms, until_ms)
-    if live_votes == 0 or since_ms >= until_ms:
-        return None
-    if HBASE not in stores.failures:
-        with suppress(PrimetimeError, redis.RedisError):
-            if live_votes:
-                live_counts.wait_for_hbase(stores, since_ms)
-            return _find_stored(stores, poll, since_ms, until_ms)
-    return LeftOut(f"up to {plural(live_votes, 'vote')}" if live_votes else "an unknown number of votes", since_ms)
+
+    kind: str
+    periods: tuple[Period, ...]
+    cause: str = ""
+    node: str = ""
+    digests: Set[bytes] | None = None
+
+    def concerns(self, digest: bytes, received_ms: int) -> bool:
+        is_in_period = any(start <= received_ms < end for start, end in self.periods)
+        return is_in_period and (self.digests is None or digest in self.digests)
 
 
-def _start_of_recent(broadcast: Broadcast | None, given_ms: int, opened_ms: int) -> int:
-    if broadcast and broadcast.begins.timestamp() * 1000 < given_ms < broadcast.until.timestamp() * 1000:
-        return round(broadcast.begins.timestamp() * 1000)
-    return opened_ms - RECENT_MS
+class Judgement(NamedTuple):
+    """`sentence` is empty if there is no doubt. `kinds` are those of the doubts that concern a vote."""
+
+    sentence: str = ""
+    could_decide: bool = False
+    kinds: Set[str] = frozenset()
 
 
-def _find_stored(stores: Stores, poll: Poll, since_ms: int, until_ms: int) -> LeftOut | None:
-    scan = Scan(poll, sample=SAMPLE, only_votes=True)
-    votes = 0
-    first_ms = until_ms
-    for part in scan.parts(stores.hbase, [(since_ms, until_ms)]):
-        places = set()
-        for _, user, place, _, _, choice, _, _, received_ms, verified in part.receipts():
-            if choice and verified:
-                places.add((user, place))
-                first_ms = min(first_ms, received_ms)
-        votes += len(places)
-    if scan.share < 1:  # the sample may lack the first vote, or all
-        return LeftOut(
-            f"about {plural(round(votes / scan.share), 'vote')}" if votes else "a few votes, if any", since_ms
-        )
-    return LeftOut(plural(votes, "vote"), first_ms) if votes else None
+class _Vote(NamedTuple):
+    """A receipt of a voter's vote. The highest one that counts is the voter's choice. `doubt` is a kind, or empty."""
+
+    pos_ms: int
+    id: str
+    is_certain: bool
+    counts: bool
+    choice: str
+    doubt: str
 
 
-def describe_earlier_votes(stores: Stores, poll: Poll, order: Order) -> str:
-    """The votes that a repeated opening would keep, such as a rehearsal's, as a sentence. Empty if there are none.
+@dataclass
+class _Effect:
+    """The votes that each choice could gain and lose."""
 
-    It is also empty while a store lacks the opening, because the repetition then serves to copy it.
+    gains: Counter[str] = field(default_factory=Counter)
+    losses: Counter[str] = field(default_factory=Counter)
+    kinds: set[str] = field(default_factory=set)
+
+    def add_voter(self, votes: list[_Vote]) -> None:
+        """Add the other outcomes of one voter and place. None stands for no vote."""
+        votes.sort(reverse=True)
+        counted = next((vote.choice for vote in votes if vote.counts), None)
+        outcomes: set[str | None] = set()
+        kinds = set()
+        for vote in votes:
+            outcomes.add(vote.choice)
+            if vote.is_certain:
+                break
+            kinds.add(vote.doubt)
+        else:
+            outcomes.add(None)
+        if others := outcomes - {counted}:
+            self.gains.update(choice for choice in others if choice is not None)
+            self.losses.update([counted] if counted else [])
+            self.kinds |= kinds
+
+
+def of_clocks(poll: Poll, off_ms: Mapping[str, int]) -> list[Doubt]:
+    """The votes that a collector with a wrong clock may have put on the other side of the opening or closing."""
+    readings = [*off_ms.items(), *(reading for _, mark in poll.marks for reading in mark.clocks.items())]
+    by_size = sorted(readings, key=lambda reading: abs(reading[1]))
+    largest = {(node, ahead_ms > 0): ahead_ms for node, ahead_ms in by_size}
+    found = []
+    for (node, is_ahead), ahead_ms in sorted(largest.items()):
+        width_ms = abs(ahead_ms) + TOLERANCE_MS  # a reading is the least offset that the answer allows
+        starts_ms = [border_ms if is_ahead else border_ms - width_ms for border_ms in poll.window[:2]]
+        periods = tuple((start_ms, start_ms + width_ms) for start_ms in starts_ms)
+        found.append(Doubt(MISTIMED, periods, describe_clock(node, ahead_ms), node))
+    return found
+
+
+def describe_clock(node: str, ahead_ms: int) -> str:
+    return f"the clock of {node} was {abs(ahead_ms) / 1000:,.1f} s {'ahead' if ahead_ms > 0 else 'behind'}"
+
+
+def of_opening(poll: Poll, broadcast: Broadcast | None) -> Iterator[Doubt]:
+    """The votes that a late opening has left out, and those that one before the broadcast has let in.
+
+    A new round and a stated time leave out votes on purpose.
     """
-    if order.is_stated or not poll.opened_ms or not poll.window.includes(order.given_ms):
-        return ""
-    if any((poll.show, poll.name) not in parse_polls(records) for records in stores.copies.values()):
-        return ""
-    live = sum((_read_live(stores, poll, verified=True) or {}).values())
-    votes = plural(live, "vote") if live else _count_stored(stores, poll, poll.opened_ms, order.at_ms)
-    if votes == plural(0, "vote"):
-        return ""
-    return f"poll {poll.name} has been open for {format_length(order.given_ms - poll.opened_ms)}, and has {votes}"
+    window = poll.window
+    if not poll.opened or not window.opened_ms:
+        return
+    if not poll.opened.revision:
+        since_ms = max(start_of_recent(broadcast, window.opened_ms, window.opened_ms), window.previous_ms)
+        yield Doubt(EARLY, ((since_ms, window.opened_ms),))
+    if until_ms := off_air_until(poll, broadcast):
+        cause = f"the round was opened {format_length(until_ms - window.opened_ms)} before the broadcast"
+        yield Doubt(OFF_AIR, ((window.opened_ms, min(until_ms, window.closed_ms)),), cause)
 
 
-def find_deciding(hbase: Hbase, poll: Poll, count: Count, broadcast: Broadcast | None) -> str:
-    """The uncounted votes that could change the winner together, as a sentence. Empty if they could not."""
-    effects = {
-        "unverified": FaultyVotes(count.unverified_voters),
-        "faulty": count.faulty,
-        "early": _weigh_left_out(hbase, poll, count, broadcast),
-    }
-    gains = Counter[str]()
-    losses = Counter[str]()
-    for effect in effects.values():
-        gains.update(effect.gains)
-        losses.update(effect.losses)
-    if not FaultyVotes(gains, losses).could_decide(count.tally):
-        return ""
-    kinds = " and ".join(kind for kind, effect in effects.items() if any(effect.gains.values()))
-    return f"{kinds} votes could change the winner ({_by_choice(gains)})"
+def off_air_until(poll: Poll, broadcast: Broadcast | None) -> int:
+    """The start of the broadcast, if a real round was opened before it and nobody has said that those votes count."""
+    if not (broadcast and poll.opened_ms) or poll.is_rehearsal or poll.keeps_votes:
+        return 0
+    begins_ms = round(broadcast.begins.timestamp() * 1000)
+    return begins_ms if poll.opened_ms < begins_ms else 0
 
 
-def _weigh_left_out(hbase: Hbase, poll: Poll, count: Count, broadcast: Broadcast | None) -> FaultyVotes:
-    """The votes that a late opening has left out. A new round and a stated time leave out votes on purpose."""
-    opened = poll.opened
-    if not (opened and opened.at_ms and count.tally.early) or opened.revision:
-        return FaultyVotes()
-    others = sum(count.unverified_voters.values()) + sum(count.faulty.gains.values())
-    at_most = count.tally.early + others
-    if not FaultyVotes({"": 2 * at_most}).could_decide(count.tally):  # each can also take a vote from the leader
-        return FaultyVotes()  # this saves a second scan
-    return weigh_early(hbase, poll, _start_of_recent(broadcast, opened.at_ms, opened.at_ms))
+def later_receipts(poll: Poll, doubts: Iterable[Doubt]) -> dict[str, int]:
+    """Collector → by how many milliseconds the time of a vote that it got before the closing may be later."""
+    later_ms = Counter[str]()
+    for doubt in doubts:
+        if doubt.node:
+            last_ms = max(end for _, end in doubt.periods)
+            later_ms[doubt.node] = max(later_ms[doubt.node], last_ms - poll.window.closed_ms)
+    return dict(later_ms)
 
 
-def check_new_round(stores: Stores, poll: Poll, order: Order) -> Doubt | None:
-    """Doubt a new round if it ends an open one and leaves out a part of its time."""
-    if not poll.opened_ms or not poll.window.includes(order.given_ms) or order.at_ms <= poll.opened_ms:
-        return None
-    live = None if order.is_stated else _read_live(stores, poll, verified=True)  # faster than HBase
-    votes = plural(sum(live.values()), "vote") if live else _count_stored(stores, poll, poll.opened_ms, order.at_ms)
-    age = format_length(order.given_ms - poll.opened_ms)
-    return Doubt(
-        f"round {poll.round} of poll {poll.name} has been open for {age}, and a new round leaves out {votes} so far",
-        "each --again ends the open round",
-        poll.opened_ms,
-    )
+def judge(
+    hbase: Hbase,
+    poll: Poll,
+    count: Count,
+    is_open: IsOpen,
+    doubts: Sequence[Doubt],
+    digests_of: Callable[[Doubt], Set[bytes] | None],
+) -> Judgement:
+    """Weigh the unverified and faulty votes together with all other doubts. Raises HbaseUnavailable.
+
+    Each step costs more than the one before, and is only taken if that one leaves the winner in doubt.
+    """
+    if all(doubt.kind == EARLY for doubt in doubts) and _are_too_few(count, has_early=bool(doubts)):
+        return _conclude(count, _known_effect(count), ())
+    judgement = _conclude(count, _weigh(hbase, poll, is_open, doubts), doubts)
+    if judgement.could_decide and any(doubt.node for doubt in doubts):
+        doubts = [replace(doubt, digests=digests_of(doubt)) if doubt.node else doubt for doubt in doubts]
+        judgement = _conclude(count, _weigh(hbase, poll, is_open, doubts), doubts)
+    return judgement
 
 
-def check_stated_time(stores: Stores, poll: Poll, kind: str, order: Order, broadcast: Broadcast | None) -> Doubt | None:
-    """Doubt a time of `--at` before the broadcast, or after its longest overrun."""
-    present_ms = (poll.opened_ms if kind == OPENED else poll.closed_ms) or order.given_ms
-    opened_ms, closed_ms = window_after(poll, kind, order)
-    is_refused = poll.result or closed_ms <= opened_ms
-    if not (order.is_stated and broadcast) or order.at_ms == present_ms or is_refused:
-        return None
-    begins_ms, ends_ms, until_ms = (
-        round(at.timestamp() * 1000) for at in (broadcast.begins, broadcast.ends, broadcast.until)
-    )
-    if order.at_ms < begins_ms:
-        distance = f"{format_length(begins_ms - order.at_ms)} before the start"
-    elif order.at_ms > until_ms:
-        distance = f"{format_length(order.at_ms - ends_ms)} after the end"
-    else:
-        return None
-    effect = "adds" if (order.at_ms < present_ms) == (kind == OPENED) else "leaves out"
-    votes = _count_stored(stores, poll, min(order.at_ms, present_ms), max(order.at_ms, present_ms))
-    return Doubt(
-        f"{format_time(order.at_ms, order.zone)} is {distance} of {poll.show}, and that time {effect} {votes} so far",
-        f"--at reads a time of day in {order.zone}",
-        present_ms,
-    )
-
-
-def check_live_counts(stores: Stores, poll: Poll) -> str | None:
-    """The warning if unverified votes could change the winner, by the live counts."""
-    unverified = _read_live(stores, poll, verified=False)
-    if not (unverified and any(unverified.values())):
-        return None
-    votes = _read_live(stores, poll, verified=True)
-    is_doubtful = votes and Tally(votes).could_change_with(unverified)
-    return unverified_warning(unverified) if is_doubtful else None
-
-
-def check_faulty_votes(stores: Stores, poll: Poll) -> str | None:
-    """The warning if faulty votes could change the winner, by a sample of the events that HBase has so far."""
-    if result := poll.result:
-        return faulty_warning(result.faulty) if result.faulty and result.faulty.could_decide(result.tally) else None
-    if HBASE in stores.failures or poll.window.opened_ms >= poll.window.closed_ms:
-        return None
-    try:
-        tally, faulty, is_estimate = sample_faulty(stores.hbase, poll, stores.open_polls(poll), SAMPLE)
-    except PrimetimeError as error:
-        return f"warning: faulty votes were not looked for ({error.message}). The result will list them"
-    if is_estimate and (live := _read_live(stores, poll, verified=True)):
-        tally = Tally(live)
-    return faulty_warning(faulty, is_estimate=is_estimate) if faulty.could_decide(tally) else None
-
-
-def faulty_warning(faulty: FaultyVotes, *, is_estimate: bool = False) -> str:
-    return (
-        f"warning: faulty votes could change the winner ({'about ' if is_estimate else ''}{_by_choice(faulty.gains)}). "
-        "They do not count, because their user, type, poll or choice is missing or wrong: "
-        f"see {page('run/poll-rules.md')}"
-    )
-
-
-def _by_choice(numbers: Mapping[str, int]) -> str:
+def by_choice(numbers: Mapping[str, int], word: str = "for") -> str:
     ranked = sorted(numbers.items(), key=lambda item: (-item[1], not item[0]))
-    return ", ".join(f"{number:,} for {choice or 'an unknown choice'}" for choice, number in ranked if number)
+    return ", ".join(f"{number:,} {word} {choice or 'an unknown choice'}" for choice, number in ranked if number)
 
 
-def unverified_warning(voters: Mapping[str, int] | None) -> str:
-    numbers = _by_choice(voters or {})
-    return (
-        f"warning: unverified votes could change the winner{f' ({numbers})' if numbers else ''}. They had no valid "
-        f"token and do not count: see {page('runbooks/EventsUnverified.md')}"
-    )
+def _are_too_few(count: Count, *, has_early: bool) -> bool:
+    """Whether the winner stays even if each uncounted vote moves one from the leader to a rival."""
+    tally = count.tally
+    faulty = (tally.invalid, tally.misnamed, tally.stray, tally.malformed)
+    at_most = tally.unverified + sum(filter(None, faulty)) + tally.early * has_early
+    return not FaultyVotes({"": 2 * at_most}).could_decide(tally)
 
 
-def _read_live(stores: Stores, poll: Poll, *, verified: bool) -> dict[str, int] | None:
-    if stores.client and REDIS not in stores.failures and poll.round == stores.poll(poll.name, poll.spec).round:
-        with suppress(PrimetimeError, redis.RedisError):
-            return live_counts.read(stores.client, poll, verified=verified)
-    return None
+def _known_effect(count: Count) -> _Effect:
+    gains = {UNVERIFIED: Counter(count.unverified_voters), FAULTY: Counter(count.faulty.gains)}
+    kinds = {kind for kind, numbers in gains.items() if numbers.total()}
+    return _Effect(gains[UNVERIFIED] + gains[FAULTY], Counter(count.faulty.losses), kinds)
 
 
-def _count_stored(stores: Stores, poll: Poll, since_ms: int, until_ms: int) -> str:
-    """The valid votes that HBase has from a period, one for each viewer and place, in words."""
-    try:
-        parts = by_voter(stores.hbase, poll, [(since_ms, until_ms)])
-        votes = 0
-        for part in parts:
-            valid = ((user, place) for _, user, place, _, _, choice, *_, verified in part if choice and verified)
-            votes += len(set(valid))
-        return plural(votes, "vote")
-    except PrimetimeError:  # a slow scan must not prevent the order
-        return "an unknown number of votes"
+def _weigh(hbase: Hbase, poll: Poll, is_open: IsOpen, doubts: Sequence[Doubt]) -> _Effect:
+    effect = _Effect()
+    scan = Scan(poll, is_open, only_votes=True, wanted=frozenset())
+    for part in scan.parts(hbase, periods_with_votes(hbase, poll), other_broadcasts(hbase, poll)):
+        for votes in _group_by_voter(part, doubts):
+            if not all(vote.is_certain for vote in votes):
+                effect.add_voter(votes)
+    return effect
+
+
+def _group_by_voter(part: Part, doubts: Sequence[Doubt]) -> Iterable[list[_Vote]]:
+    """The votes of each voter and place that count, or are in doubt."""
+    voters = defaultdict[tuple[str, int | str], list[_Vote]](list)
+    for _, user, place, pos_ms, event_id, choice, digest, in_time, received_ms, verified in part.receipts():
+        kind = next((doubt.kind for doubt in doubts if doubt.concerns(digest, received_ms)), "")
+        if choice and (in_time or kind):
+            kind = kind if verified else UNVERIFIED
+            voters[user, place].append(_Vote(pos_ms, event_id, not kind, in_time and verified, choice, kind))
+    for user, place, pos_ms, event_id, choice, *_ in mistakes(part):
+        # A vote without a valid place could have had any free one.
+        voters[user, place or event_id].append(_Vote(pos_ms, event_id, False, False, choice, FAULTY))
+    return voters.values()
+
+
+def _conclude(count: Count, effect: _Effect, doubts: Sequence[Doubt]) -> Judgement:
+    could_decide = FaultyVotes(effect.gains, effect.losses).could_decide(count.tally)
+    causes = [doubt.cause for doubt in doubts if doubt.cause]
+    if not effect.kinds:
+        return Judgement(f"{', and '.join(causes)}, which concerns no vote" if causes else "")
+    kinds = " and ".join(kind for kind in KINDS if kind in effect.kinds)
+    numbers = ", ".join(filter(None, (by_choice(effect.gains), by_choice(effect.losses, "against"))))
+    sentence = f"{kinds} votes {'could' if could_decide else 'cannot'} change the winner ({numbers})"
+    return Judgement("; ".join([sentence, *causes]), could_decide, effect.kinds)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import UTC, tzinfo
 
+import msgspec
+
 from primetime.core import identity, program
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
@@ -23,10 +25,18 @@ class Order:
     clocks: Clocks
     is_stated: bool = False
     zone: tzinfo | None = UTC  # for messages
+    is_rehearsal: bool = False
+    ends_ms: int = 0  # of a rehearsal, if its show has a time
+    keeps_votes: bool = False  # from before the broadcast
 
 
 def describe(poll: Poll, now_ms: int, zone: tzinfo | None) -> str:
     """A poll's state and its time, as in "open since ..."."""
+    state = _describe_state(poll, now_ms, zone)
+    return f"a rehearsal, {state}" if poll.is_rehearsal else state
+
+
+def _describe_state(poll: Poll, now_ms: int, zone: tzinfo | None) -> str:
     state = poll.state(now_ms)
     if poll.closed:
         words = {"closing": "closing at", "closed": "closed since", "final": "final, and closed since"}
@@ -46,6 +56,8 @@ def open_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
             f"poll {poll.name} of {poll.show} was closed at {closed}, and cannot open again",
             hint=f"begin a new round with {again}{'' if poll.result else ', or move the closing with close --at TIME'}",
         )
+    if poll.earlier and poll.earlier[-1].is_rehearsal:
+        _end_rehearsal(stores, poll.earlier[-1], order)
     if is_decision or (poll.closed and not poll.opened_ms):
         _correct_time(stores, poll, OPENED, order)
     elif not poll.opened:
@@ -65,19 +77,43 @@ def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
 
 
 def open_again(stores: Stores, poll: Poll, spec: PollSpec, order: Order) -> Poll:
-    """Begin the next round with `spec`, and close the present one if it is open."""
+    """Begin the next round with `spec`, and close the present one if it is open. It may be a rehearsal."""
     stores.require_hbase()
-    if not poll.marks and stores.has_all_records:
+    is_unused = not poll.marks and stores.has_all_records
+    if is_unused and not order.is_rehearsal:
         return open_poll(stores, poll, order)
-    if poll.round > 1 and poll.opened_ms == order.at_ms and not poll.closed:  # only HBase's answer was lost
+    is_new = order.is_rehearsal if poll.is_rehearsal else poll.round > 1 and not poll.closed
+    if is_new and poll.opened_ms == order.at_ms:  # only HBase's answer was lost
         return complete_new_round(stores, poll)
-    following, revision = Poll(poll.show, poll.name, spec, round=poll.round + 1), stores.next_revision(poll)
+    following = replace(poll, spec=spec) if is_unused else poll.following(spec)
+    revision = stores.next_revision(poll)
     records = _mark_records(stores, following, OPENED, order, revision)
-    end = replace(order, at_ms=max(poll.window.opened_ms, min(order.at_ms, order.given_ms)))
-    if poll.window.closed_ms > order.given_ms:
-        records |= _mark_records(stores, poll, CLOSED, end, revision if poll.closed else 0)
+    if order.ends_ms:
+        planned_end = replace(order, at_ms=order.ends_ms, is_stated=True)
+        records |= _mark_records(stores, following, CLOSED, planned_end, revision)
+    if not is_unused and poll.window.closed_ms > order.given_ms:
+        records |= _mark_records(stores, poll, CLOSED, _end_by(poll, order), revision if poll.closed else 0)
     stores.decide(poll, records)
     return stores.refreshed(following)
+
+
+def keep_votes(stores: Stores, poll: Poll, order: Order) -> Poll:
+    """Record that the votes of an open round count, although they came before the broadcast."""
+    same_time = replace(order, at_ms=poll.window.opened_ms)
+    stores.decide(poll, _mark_records(stores, poll, OPENED, same_time, stores.next_revision(poll)))
+    return stores.refreshed(poll)
+
+
+def _end_rehearsal(stores: Stores, rehearsal: Poll, order: Order) -> None:
+    """Close it for a real opening. That needs no decision, because the earliest closing of a revision counts."""
+    if rehearsal.window.closed_ms > order.given_ms:
+        revision = rehearsal.closed.revision if rehearsal.closed else 0
+        stores.save(_mark_records(stores, rehearsal, CLOSED, _end_by(rehearsal, order), revision))
+
+
+def _end_by(poll: Poll, order: Order) -> Order:
+    """The closing of a round that an order for the next one implies."""
+    return replace(order, at_ms=max(poll.window.opened_ms, min(order.at_ms, order.given_ms)))
 
 
 def complete_new_round(stores: Stores, poll: Poll) -> Poll:
@@ -107,7 +143,8 @@ def _correct_time(stores: Stores, poll: Poll, kind: str, order: Order) -> None:
         return
     if poll.result:
         raise UsageError(
-            f"the result of poll {poll.name} of {poll.show} is final, so its times cannot change",
+            f"the result of poll {poll.name} of {poll.show} is {'final' if poll.is_final else 'recorded'}, "
+            "so its times cannot change",
             hint=f"begin a new round with {program.command('poll', 'open', stores.argument, poll.name, '--again')}",
         )
     _require_close_after_open(poll, kind, order)
@@ -135,4 +172,7 @@ def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision:
     clocks, by = order.clocks, identity.operator()
     grace = kind == CLOSED and not order.is_stated and order.at_ms > order.given_ms
     mark = Mark(order.at_ms, poll.spec, by, clocks.off_ms, order.given_ms, revision, unread, clocks.tokens, grace)
+    if kind == OPENED:
+        purpose = {"rehearsal": order.is_rehearsal, "ends_ms": order.ends_ms, "keeps_votes": order.keeps_votes}
+        mark = msgspec.structs.replace(mark, **purpose)
     return poll.record(f"{kind}-{mark.at_ms}{f'-{revision}' if revision else ''}", mark)

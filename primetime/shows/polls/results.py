@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, tzinfo
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -13,17 +13,26 @@ from primetime.core import program
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.verdict import Verdict
 from primetime.ledger.shipped import ShippingCheck
-from primetime.shows.polls import doubts, live_counts
+from primetime.shows.polls import doubts, live_counts, receivers
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.completeness import count_and_compare, count_so_far
 from primetime.shows.polls.counting import Count
 from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
-from primetime.shows.polls.times import format_time
+from primetime.shows.polls.times import format_time, utc
 from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import KINDS, RESULT, FaultyVotes, FinalResult, Poll, Tally, parse_polls
-from primetime.topology.shows.schedule import Broadcast
+from primetime.storage.polls.records import REHEARSED, RESULT, FinalResult, Poll, parse_polls
+from primetime.storage.polls.tally import KINDS, FaultyVotes, Tally
 
 LARGE_POLL_EVENTS = 250_000  # about 80 MB of a RegionServer's memory; fewer are not worth a file for each region
+AS_COUNTED = "--as-counted"
+REHEARSAL = "this round is a rehearsal"
+
+
+class Circumstances(NamedTuple):
+    """The `doubts` about a round that its votes do not show. `read_spool` narrows those that concern one collector."""
+
+    doubts: Sequence[doubts.Doubt] = ()
+    read_spool: receivers.ReadSpool | None = None
 
 
 @dataclass(frozen=True)
@@ -39,6 +48,8 @@ class Standing:
     unverified_voters: dict[str, int] | None = None  # those without a counted vote, by choice
     faulty: FaultyVotes | None = None
     is_held: bool = False  # it is complete, and provisional until the operator acts
+    doubts: str | None = None  # None if they were not weighed
+    doubts_could_decide: bool | None = None
 
     @property
     def faulty_could_decide(self) -> bool | None:
@@ -53,7 +64,7 @@ class Standing:
 
     @property
     def is_final(self) -> bool:
-        return self.poll.result is not None
+        return self.poll.is_final
 
     def to_json(self) -> dict[str, Any]:
         poll, tally = self.poll, self.tally
@@ -72,6 +83,8 @@ class Standing:
             "unverified_could_decide": self.unverified_could_decide,
             "faulty": msgspec.to_builtins(self.faulty),
             "faulty_could_decide": self.faulty_could_decide,
+            "doubts": self.doubts,
+            "doubts_could_decide": self.doubts_could_decide,
             "source": self.source.lower(),
             "clocks_off_ms": self.clocks,
             "recorded_ms": poll.result.at_ms if poll.result else None,
@@ -87,6 +100,7 @@ def times_as_json(poll: Poll) -> dict[str, Any]:
         "opened_ms": poll.opened_ms,
         "closed_ms": poll.closed_ms,
         "round": poll.round,
+        "rehearsal": poll.is_rehearsal,
         "votes_per_viewer": poll.spec.votes_per_viewer,
         "authenticated": poll.is_authenticated,
         "corrections": [correction._asdict() for correction in poll.corrections],
@@ -117,7 +131,11 @@ def _why_redis_is_needed(stores: Stores, poll: Poll, mark: str, action: str) -> 
 
 
 def _set_time_command(stores: Stores, poll: Poll, action: str) -> str:
-    return program.command("poll", action, stores.argument, poll.name, "--round", str(poll.round), "--at", "TIME")
+    return _command(stores, poll, action, "--at", "TIME")
+
+
+def _command(stores: Stores, poll: Poll, action: str, *options: str) -> str:
+    return program.command("poll", action, stores.argument, poll.name, "--round", str(poll.round), *options)
 
 
 def record_result(
@@ -125,13 +143,13 @@ def record_result(
     poll: Poll,
     clocks: Clocks,
     shipped: ShippingCheck,
-    broadcast: Broadcast | None = None,
+    circumstances: Circumstances,
     *,
-    yes: bool,
+    as_counted: bool,
 ) -> tuple[Verdict, Standing | None]:
     """Count a poll that is due, and record the result if no vote is missing. Raises HbaseUnavailable.
 
-    Also returns a count that is held back. With `yes`, uncounted votes and accepted losses do not hold it back.
+    Also returns a count that is held back. Doubts and accepted losses do not hold back one `as_counted`.
     """
     assert poll.opened and poll.closed
     if not shipped.verdict.is_proved:
@@ -142,15 +160,20 @@ def record_result(
     if not verdict.is_proved:
         return verdict, None
     off_ms = _clocks_off(poll, clocks)
-    if objection := _find_objection(stores, poll, count, verdict.compared[1:], broadcast, yes=yes):
+    judgement = _judge(stores, poll, count, shipped, circumstances)
+    objection = _why_times_are_wrong(stores, poll)
+    if not (objection or as_counted):
+        objection = _why_in_doubt(stores, poll, judgement, verdict.compared[1:], circumstances)
+    uncounted = count.unverified_voters, count.faulty
+    if objection:
         verdict = Verdict.not_proved(objection, compared=verdict.compared)
-        uncounted = count.unverified_voters, count.faulty
-        return verdict, Standing(poll, count.tally, verdict, "closed", off_ms, HBASE, *uncounted, is_held=True)
-    evidence = count.sha256, verdict.compared, off_ms, poll.marks, count.unverified_voters
-    result = FinalResult(poll.opened, poll.closed, count.tally, clocks.now_ms(), *evidence, count.faulty)
+        weighed = judgement.sentence, judgement.could_decide
+        return verdict, Standing(poll, count.tally, verdict, "closed", off_ms, HBASE, *uncounted, True, *weighed)
+    evidence = count.sha256, verdict.compared, off_ms, poll.marks, *uncounted, judgement.sentence
+    result = FinalResult(poll.opened, poll.closed, count.tally, clocks.now_ms(), *evidence, judgement.could_decide)
     in_hbase.add_ballots(stores.hbase, poll.show, count.sha256, count.pieces)
     try:
-        stores.decide(poll, poll.record(RESULT, result))
+        stores.decide(poll, poll.record(REHEARSED if poll.is_rehearsal else RESULT, result))
     except Conflict as conflict:
         return Verdict.not_proved(conflict.message), None
     _make_room_for_next_poll(stores, poll, count)
@@ -172,27 +195,65 @@ def _make_room_for_next_poll(stores: Stores, poll: Poll, count: Count) -> None:
     stores.hbase.suggest_flush("events")
 
 
-def _find_objection(
-    stores: Stores, poll: Poll, count: Count, reservations: Sequence[str], broadcast: Broadcast | None, *, yes: bool
-) -> str:
-    """The reason why a complete count must wait for the operator, with the next step. Empty if it need not."""
+def _judge(
+    stores: Stores, poll: Poll, count: Count, shipped: ShippingCheck, circumstances: Circumstances
+) -> doubts.Judgement:
+    def digests_of(doubt: doubts.Doubt) -> set[bytes] | None:
+        if not circumstances.read_spool:
+            return None
+        return receivers.find_digests(stores.hbase, poll, shipped, circumstances.read_spool, doubt.node, doubt.periods)
+
+    return doubts.judge(stores.hbase, poll, count, stores.open_polls(poll), circumstances.doubts, digests_of)
+
+
+def _why_times_are_wrong(stores: Stores, poll: Poll) -> str:
+    """The reason why a round can have no result until one of its times is stated, with that command."""
     if not poll.opened_ms:
         return f"the poll was never opened: state the time with {_set_time_command(stores, poll, 'open')}"
-    if yes:
-        return ""
-    found = [doubts.find_deciding(stores.hbase, poll, count, broadcast), *_describe_losses(reservations)]
-    if not any(found):
-        return ""
-    accept = program.command("poll", "result", stores.argument, poll.name, "--round", str(poll.round), "--yes")
-    return f"{', and '.join(filter(None, found))}: to record the result without them, run {accept}"
+    for later in stores.poll(poll.name, poll.spec).rounds:
+        if later.round > poll.round and later.opened_ms and later.opened_ms < poll.window.closed_ms:
+            move = _set_time_command(stores, poll, "close")
+            return f"round {later.round} has taken over votes of this round: move the closing before it with {move}"
+    return ""
 
 
-def final_standing(poll: Poll) -> Standing:
-    """A result is final also if votes may be missing, but then it is not proved."""
+def _why_in_doubt(
+    stores: Stores, poll: Poll, judgement: doubts.Judgement, reservations: Sequence[str], circumstances: Circumstances
+) -> str:
+    """The reason why a complete count must wait for the operator, with the next steps. Empty if it need not."""
+    reasons = list(_describe_losses(reservations))
+    if judgement.could_decide:
+        reasons.insert(0, judgement.sentence)
+    if not reasons:
+        return ""
+    steps = [f"to record the result as counted, run {_command(stores, poll, 'result', AS_COUNTED)}"]
+    for doubt in circumstances.doubts:
+        _, end_ms = doubt.periods[0]
+        if doubt.kind == doubts.OFF_AIR and doubt.kind in judgement.kinds and end_ms < poll.window.closed_ms:
+            move = _command(stores, poll, "open", "--at", utc(end_ms))
+            steps.insert(0, f"to leave out the votes from before it, run {move}")
+    return f"{', and '.join(reasons)}: {'; '.join(steps)}"
+
+
+def final_standing(poll: Poll, *unknowns: str) -> Standing:
+    """The standing of a recorded result. It is not proved if votes may be missing, nor for a rehearsal."""
     assert poll.result
     result = poll.result
-    verdict = Verdict(result.compared, unknowns=_describe_losses(result.reservations))
-    return Standing(poll, result.tally, verdict, "final", result.clocks, HBASE, result.unverified_voters, result.faulty)
+    rehearsal = (REHEARSAL,) if poll.is_rehearsal else ()
+    verdict = Verdict(result.compared, unknowns=(*rehearsal, *_describe_losses(result.reservations), *unknowns))
+    return Standing(
+        poll,
+        result.tally,
+        verdict,
+        poll.state(result.at_ms),
+        result.clocks,
+        HBASE,
+        result.unverified_voters,
+        result.faulty,
+        is_held=poll.is_rehearsal,
+        doubts=result.doubts,
+        doubts_could_decide=result.doubts_could_decide,
+    )
 
 
 def _describe_losses(reservations: Sequence[str]) -> tuple[str, ...]:

@@ -79,7 +79,10 @@ class Stores:
         It does while that poll is open, and afterwards if it is valid there: viewers with a delayed picture vote late.
         For a poll without any mark, `runs_beside` decides.
         """
-        windows = {poll.name: [each.window for each in poll.rounds] for poll in parse_polls(self.records).values()}
+        windows = {}
+        for poll in parse_polls(self.records).values():
+            if rounds := [each for each in poll.rounds if counted.is_rehearsal or not each.is_rehearsal]:
+                windows[poll.name] = [each.window for each in rounds]
         runs_beside = lru_cache(1024)(partial(self._runs_beside, counted))
 
         def is_open(name: str, choice: object, at_ms: int) -> bool:

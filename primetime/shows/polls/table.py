@@ -13,7 +13,8 @@ from primetime.shows.polls.completeness import periods_with_votes
 from primetime.shows.polls.counting import Judge, count_erased, other_broadcasts, read_erased
 from primetime.shows.polls.results import final_standing
 from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import INVALID, Poll
+from primetime.storage.polls.records import Poll
+from primetime.storage.polls.tally import INVALID
 from primetime.storage.warehouse import csv_output
 
 COLUMNS = ("received_utc", "viewer", "choice", "counted", "reason", "place", "pos_ms", "id")

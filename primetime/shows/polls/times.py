@@ -11,9 +11,10 @@ from primetime.core.quantities import seconds
 from primetime.storage.polls.records import Poll
 from primetime.topology import Topology
 from primetime.topology.shows import series
-from primetime.topology.shows.schedule import broadcasts
+from primetime.topology.shows.schedule import Broadcast, broadcasts
 
 MAX_AHEAD = timedelta(days=1)
+RECENT_MS = 3_600_000  # outside a broadcast
 _FORMAT_HINT = "write it like 20:35:10, '2026-11-21 19:35:10.250 UTC', now, 30s for 30 s ago, or +5m"
 
 
@@ -81,6 +82,29 @@ def is_any_on_air(topology: Topology, now: datetime) -> bool:
     return any(each.since <= now < each.until for each in coming)
 
 
+def start_of_recent(broadcast: Broadcast | None, given_ms: int, opened_ms: int) -> int:
+    """From when on a vote before an opening may have been meant for it."""
+    if broadcast and broadcast.begins.timestamp() * 1000 < given_ms < broadcast.until.timestamp() * 1000:
+        return round(broadcast.begins.timestamp() * 1000)
+    return opened_ms - RECENT_MS
+
+
+def end_of_rehearsal(broadcast: Broadcast | None, opened_ms: int) -> int:
+    """When the show goes on air, or when it begins for a rehearsal in its lead time. 0 if neither is ahead."""
+    ends_ms = [round(at.timestamp() * 1000) for at in (broadcast.since, broadcast.begins)] if broadcast else []
+    return next((end_ms for end_ms in ends_ms if end_ms > opened_ms), 0)
+
+
+def is_ahead(topology: Topology, show: str, now: datetime) -> bool:
+    """Whether the calendar has a broadcast of this name that has not begun."""
+    named = series.broadcast_named(topology, show)
+    return named is not None and now < named.begins and _is_in_calendar(named)
+
+
+def _is_in_calendar(named: Broadcast) -> bool:
+    return any(each.name == named.name for each in broadcasts([named.show], named.since, named.until))
+
+
 def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | None:
     """The reason to doubt a show's name now. None if it is on air, or has no declared time."""
     named = series.broadcast_named(topology, show)
@@ -92,12 +116,12 @@ def why_not_on_air(topology: Topology, show: str, now: datetime) -> Problem | No
             return Problem(f"this applies to votes for the name {show}, and not for {upcoming.name}", hint)
     if not named:
         return None
-    if not any(each.name == show for each in broadcasts([named.show], named.since, named.until)):
+    if not _is_in_calendar(named):
         return Problem(f"{show} is not on air (the calendar leaves out that date)", hint)
     if named.since <= now < named.until:
         return None
     if upcoming and upcoming.name == show:
-        hint = "if this is a rehearsal, the opening on air needs --again"
+        hint = "it is the next broadcast"
     start = named.begins.astimezone(zone_of(topology, show))
     return Problem(
         f"{show} is not on air ({'it begins' if now < start else 'it began'} {start:%a %Y-%m-%d %H:%M %Z})", hint
@@ -109,4 +133,5 @@ def occasion(topology: Topology, poll: Poll, *, with_round: bool = False) -> str
     broadcast, at_ms = series.broadcast_named(topology, poll.show), poll.opened_ms or poll.closed_ms
     day = broadcast.begins if broadcast else datetime.fromtimestamp(at_ms / 1000, UTC) if at_ms else None
     date = f" of {day.astimezone(zone_of(topology, poll.show)):%a %Y-%m-%d}" if day else ""
-    return f"{poll.show}{date}{f', round {poll.round}' if with_round or poll.round > 1 else ''}"
+    number = f", round {poll.round}" if with_round or poll.round > 1 else ""
+    return f"{poll.show}{date}{number}{', a rehearsal' if poll.is_rehearsal else ''}"

@@ -9,7 +9,8 @@ from itertools import compress, pairwise
 from primetime.core.event import digest
 from primetime.core.native import loops
 from primetime.storage.hbase.key_values import KeyValues
-from primetime.storage.polls.records import Poll, Tally
+from primetime.storage.polls.records import Poll
+from primetime.storage.polls.tally import Tally
 
 PARTITIONS = 1024  # with a million votes, one fits in the CPU cache
 _KEY_MASK = (1 << 30) - 1  # Python compares integers of 30 bits fastest

@@ -30,11 +30,11 @@ def list_polls(inventory: Inventory, show: str) -> str:
     states, zone = [], zone_of(topology, show)
     used: list[str] = []
     for name, spec in topology.poll_specs.items():
-        poll = stores.poll(name, spec)
+        poll = stores.poll(name, spec).current(Clocks().now_ms(), spec)
         states.append(
             f"{name} is {describe(poll, Clocks().now_ms(), zone)}{'' if poll.spec == spec else ', not as declared'}"
         )
-        if poll.marks:
+        if poll.marks and not poll.is_rehearsal:
             used.append(name)
     if phones.settings(topology).tokens not in AUTHENTICATING:
         states.append("voters are not authenticated")
@@ -44,7 +44,7 @@ def list_polls(inventory: Inventory, show: str) -> str:
     if used:
         doubt = f"{', '.join(used)} {'has' if len(used) == 1 else 'have'} already been opened or closed"
         again = " and ".join(topology.command("poll", "open", show, name, "--again") for name in used)
-        next_step = f"after a rehearsal, start the vote on air with {again}"
+        next_step = f"if that was only practice, start the vote on air with {again}"
         raise Warned("", f"{doubt}; {detail}", next_step) if stores.failures else Warned(detail, doubt, next_step)
     if stores.failures:
         raise NotChecked(detail)

@@ -39,7 +39,7 @@ def settle(
             with stores.recording_failure(HBASE):
                 votes = count(poll) if count else votes_in_window(stores.hbase, poll)
                 result = replace(result, votes=votes, basis="provisional" if name in recorded else "period")
-        results[name] = result
+        results[name] = replace(result, basis="rehearsal") if poll.is_rehearsal else result
     return [results[name] for name in sorted(results)]
 
 

@@ -78,7 +78,7 @@ class Desk:
     async def state(self, request: Request) -> Response:
         link = self._link_of(request)
         self._readings.note_browser()
-        state = view.state(self._readings, link, self._orders.of(link))
+        state = view.state(self._readings, link, self._orders.seen_by(link))
         return Response(msgspec.json.encode(state), media_type="application/json")
 
     async def order(self, request: Request) -> Response:

@@ -38,11 +38,13 @@ PROVISIONAL = "provisional"
 DECLINED = "declined"
 FAILED = "failed"
 
+_OPENINGS = {"open": "", "rehearse": " --rehearsal", "again": " --again"}  # action → the option of `poll open`
+
 
 class Wish(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The body of a request. `again` begins the round after `round`."""
 
-    action: Literal["open", "again", "close", "result"]
+    action: Literal["open", "rehearse", "again", "close", "result"]
     poll: str
     round: Annotated[int, msgspec.Meta(ge=1)]
     grace_s: Annotated[int, msgspec.Meta(ge=0, le=MAX_GRACE_S)] = 0
@@ -95,9 +97,8 @@ class Order:
     def command(self, show: str) -> str:
         """The command line with the same effect."""
         wish = self.wish
-        line = f"poll {'open' if wish.action == 'again' else wish.action} {show} {wish.poll}"
-        if wish.action == "again":
-            line += " --again"
+        option = _OPENINGS.get(wish.action)
+        line = f"poll {wish.action if option is None else 'open'} {show} {wish.poll}{option or ''}"
         if wish.grace_s and wish.action == "close":
             line += f" --grace {wish.grace_s}s"
         return f"{line}  # {self.outcome}" if self.outcome else line
@@ -127,6 +128,10 @@ class Orders:
     def of(self, link: Link) -> list[Order]:
         """A link's orders, oldest first."""
         return [order for order in self._orders if order.link == link]
+
+    def seen_by(self, link: Link) -> list[Order]:
+        """A link's orders and everybody's counts, oldest first. Why a result is not final concerns all."""
+        return [order for order in self._orders if order.link == link or order.wish.action == "result"]
 
     def answer(self, link: Link, question_id: str, is_confirmed: bool) -> bool:
         """Answer a question about the link's own order. False if it is no longer asked."""
@@ -179,13 +184,20 @@ class Orders:
             if wish.action == "close":
                 control.close(wish.grace_s, given_s=order.given_s, announce=announce)
             else:
-                control.open(again=wish.action == "again", keep_round=True, given_s=order.given_s, announce=announce)
+                control.open(
+                    again=wish.action == "again",
+                    rehearsal=wish.action == "rehearse",
+                    keep_round=True,
+                    given_s=order.given_s,
+                    announce=announce,
+                )
 
 
 def _announce_result(order: Order, standing: Standing) -> None:
     order.exit_code = standing.verdict.exit_code()
     if result := standing.poll.result:
-        order.outcome = f"round {standing.poll.round} is final; ballots {result.ballots_sha256}"
+        state = "is final" if standing.is_final else "was a rehearsal"
+        order.outcome = f"round {standing.poll.round} {state}; ballots {result.ballots_sha256}"
         order.finish(DONE, "; ".join(standing.verdict.reasons))
     else:
         order.finish(PROVISIONAL, "; ".join(standing.verdict.reasons))
@@ -205,4 +217,4 @@ def _describe_marks(poll: Poll) -> str:
     """The recorded times with their authors, who may be others than the person that has repeated an order."""
     marks = {"opened": poll.opened, "closed": poll.closed}
     parts = [f"{verb} {utc(mark.at_ms)} by {mark.by}" for verb, mark in marks.items() if mark and mark.at_ms]
-    return f"round {poll.round} {', '.join(parts)}"
+    return f"{'rehearsal ' if poll.is_rehearsal else ''}round {poll.round} {', '.join(parts)}"

@@ -103,7 +103,7 @@ function draw() {
   const invitation = lastVote(poll) ? "vote.again" : poll.votes_per_viewer > 1 ? "vote.choose_several" : "vote.choose"
   text("said", vote ? statusOf(vote, poll) : t(poll.takes_votes ? invitation : state === "soon" ? "poll.soon" : "poll.closed"))
   const total = vote || !poll.takes_votes ? Object.values(poll.votes ?? {}).reduce((sum, count) => sum + count, 0) : 0
-  text("state", t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : ""))
+  text("state", (poll.rehearsal ? `${t("poll.rehearsal")} · ` : "") + t(`poll.${state}`) + (total && !poll.final ? ` · ${t("poll.provisional")}` : ""))
   text("note", noteOf(poll))
   drawChoices(poll, own, total)
 }

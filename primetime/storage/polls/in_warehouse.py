@@ -24,8 +24,8 @@ def copy_results(postgres: psycopg.Connection[Any], records: Records) -> bool:
     is_complete = True
     with postgres.transaction():
         for (show, name), latest in parse_polls(records).items():
-            poll = next((poll for poll in reversed(latest.rounds) if poll.result), latest)
-            if not poll.result:
+            poll = next((poll for poll in reversed(latest.rounds) if poll.is_final), latest)
+            if not (poll.result and poll.is_final):
                 continue
             if poll.spec.votes_per_viewer > 1 and not has_votes_per_viewer:
                 is_complete = False

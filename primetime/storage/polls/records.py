@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from primetime.core.poll_spec import AFTER_CLOSE, LIVE, PollSpec
+from primetime.storage.polls.tally import FaultyVotes, Tally
 
 NEVER_MS = 1 << 62
 LATEST_POLLS = 100
@@ -22,18 +23,11 @@ LATEST_POLLS = 100
 OPENED = "opened"
 CLOSED = "closed"
 RESULT = "result"
+REHEARSED = "rehearsed"  # the result of a rehearsal, which no earlier version must take for a final one
 TOKEN = "token"
 REVOKED = "revoked"
 REVISION = "revision"
 
-# Kinds of faulty votes.
-EARLY = "early"  # only a vote that names an earlier round is handled like them
-INVALID = "invalid"
-MISNAMED = "misnamed"
-STRAY = "stray"
-MALFORMED = "malformed"
-
-KINDS = (EARLY, "late", "replaced", "unverified", INVALID, "erased", MISNAMED, STRAY, MALFORMED)  # of uncounted votes
 AUTHENTICATING = frozenset({"marked", "required"})  # values of `collector_tokens`
 
 Records = dict[str, str]  # `show:poll:name` → JSON
@@ -76,6 +70,9 @@ class Mark(msgspec.Struct, frozen=True):
     unread: tuple[str, ...] = ()  # the stores that did not answer
     tokens: tuple[str, ...] = ()  # `collector_tokens` of the collectors that answered; "" for one of version 0.4.0
     grace: bool = False  # whether the time from `given_ms` to `at_ms` is a grace period
+    rehearsal: bool = False
+    ends_ms: int = 0  # when a rehearsal gives way to the next round, if its show has a time
+    keeps_votes: bool = False  # the opener has said that votes from before the broadcast count
 
     @property
     def is_certain(self) -> bool:
@@ -96,82 +93,11 @@ class Correction(NamedTuple):
     given_ms: int
 
 
-class Tally(msgspec.Struct):
-    """Each distinct vote is in exactly one of these numbers."""
-
-    votes: dict[str, int]
-    early: int = 0
-    late: int = 0
-    replaced: int = 0
-    unverified: int = 0
-    invalid: int = 0
-    erased: int | None = None  # results of version 0.4.0 lack these two
-    misnamed: int | None = None
-    stray: int | None = None  # results up to version 0.6.0 lack these two
-    malformed: int | None = None
-
-    @property
-    def uncounted(self) -> dict[str, int]:
-        numbers = {name: getattr(self, name) for name in KINDS}
-        return {name: number for name, number in numbers.items() if number is not None}
-
-    @property
-    def leaders(self) -> list[str]:
-        """The choices with the most votes; none without a vote."""
-        top_votes = max(self.votes.values())
-        if top_votes <= 0:
-            return []
-        return [choice for choice, votes in self.votes.items() if votes == top_votes]
-
-    def could_change_with(self, more: Mapping[str, int]) -> bool:
-        """Whether some of these further votes, by choice, would give other leaders."""
-        top_votes = max(self.votes.values())
-        leaders = self.leaders
-        return any(
-            number and leaders != [choice] and self.votes[choice] + number >= top_votes
-            for choice, number in more.items()
-        )
-
-    @property
-    def ties(self) -> list[list[str]]:
-        """The groups of choices with equal numbers of votes, highest first."""
-        ties = []
-        for number in sorted(set(self.votes.values()), reverse=True):
-            choices = [choice for choice, votes in self.votes.items() if votes == number]
-            if len(choices) > 1:
-                ties.append(choices)
-        return ties
-
-    @property
-    def shared_places(self) -> dict[int, list[str]]:
-        """Place → the choices that share it. Choices without a vote have no place."""
-        numbers = sorted(self.votes.values(), reverse=True)
-        places = {}
-        for tie in self.ties:
-            votes = self.votes[tie[0]]
-            if votes:
-                places[numbers.index(votes) + 1] = tie
-        return places
-
-
-class FaultyVotes(msgspec.Struct):
-    """The votes that each choice would gain and lose if the faulty votes counted. "" stands for an unknown choice."""
-
-    gains: dict[str, int] = {}
-    losses: dict[str, int] = {}
-
-    def could_decide(self, tally: Tally) -> bool:
-        """Whether some of them could give other leaders."""
-        unknown_gains = self.gains.get("", 0)
-        leaders_losses = sum(self.losses.get(choice, 0) for choice in tally.leaders)
-        swings = {choice: self.gains.get(choice, 0) + unknown_gains + leaders_losses for choice in tally.votes}
-        return tally.could_change_with(swings)
-
-
 class FinalResult(msgspec.Struct, frozen=True):
-    """The final result of a round.
+    """The recorded result of a round.
 
-    `compared` is the evidence that no vote was missing, followed by the losses that were accepted.
+    `compared` is the evidence that no vote was missing, followed by the losses that were accepted. `doubts` is a
+    sentence about the votes that were in doubt. If they could decide, an operator has had it recorded as counted.
     """
 
     opened: Mark
@@ -184,6 +110,8 @@ class FinalResult(msgspec.Struct, frozen=True):
     marks: Marks = ()
     unverified_voters: dict[str, int] | None = None  # by choice; results up to version 0.5.0 lack it
     faulty: FaultyVotes | None = None  # results up to version 0.6.0 lack it
+    doubts: str | None = None  # results up to version 0.12.0 lack these two
+    doubts_could_decide: bool | None = None
 
     @property
     def reservations(self) -> tuple[str, ...]:
@@ -210,12 +138,36 @@ class Poll:
 
     @property
     def revision(self) -> int:
-        return max((mark.revision for _, mark in self.marks), default=0)
+        """Grows with each decision and each round. The round after a rehearsal may begin without a decision."""
+        decided = max((mark.revision for each in self.rounds for _, mark in each.marks), default=0)
+        return decided + sum(earlier.is_rehearsal for earlier in self.earlier)
+
+    @property
+    def is_rehearsal(self) -> bool:
+        return any(mark.rehearsal for _, mark in self.marks)
+
+    @property
+    def is_final(self) -> bool:
+        return self.result is not None and not self.is_rehearsal
+
+    @property
+    def keeps_votes(self) -> bool:
+        return any(mark.keeps_votes for _, mark in self.marks)
+
+    def following(self, spec: PollSpec) -> Poll:
+        """The next round, without any mark."""
+        return Poll(self.show, self.name, spec, round=self.round + 1, earlier=self.rounds)
+
+    def current(self, now_ms: int, spec: PollSpec | None = None) -> Poll:
+        """This round, or the next one if this is a rehearsal whose show has gone on air."""
+        has_ended = any(0 < mark.ends_ms <= now_ms for _, mark in self.marks)
+        return self.following(spec or self.spec) if has_ended else self
 
     @property
     def corrections(self) -> Iterator[Correction]:
+        """The stated times. A rehearsal has none, because its end is always set in advance."""
         times: dict[str, int] = {}
-        for kind, mark in self.marks:
+        for kind, mark in () if self.is_rehearsal else self.marks:
             if mark.revision and (kind in times or mark.at_ms != mark.given_ms):
                 yield Correction(kind, times.get(kind) or None, mark.at_ms, mark.by, mark.given_ms)
             times[kind] = mark.at_ms
@@ -260,13 +212,18 @@ class Poll:
         """An opening that is set into the time of an earlier round takes over the votes that phones cast there."""
         for earlier in self.earlier:
             closed = earlier.closed
-            if self.opened_ms and closed and self.opened_ms < max(closed.at_ms, closed.given_ms):
+            if not (self.opened_ms and closed):
+                continue
+            is_set_back = self.opened_ms < closed.given_ms  # phones have seen that round until its closing was given
+            if earlier.is_rehearsal:  # only by the opening that has closed it, which asks first
+                is_set_back = is_set_back and self.opened_ms == closed.at_ms
+            if is_set_back or self.opened_ms < closed.at_ms:
                 return earlier.round
         return self.round
 
     def state(self, now_ms: int) -> str:
         if self.result:
-            return "final"
+            return "final" if self.is_final else "closed"
         if self.closed and now_ms >= self.closed.at_ms:
             return "closed"
         if self.closed and (self.closed.grace or not self.closed.revision):  # a stated closing has no grace period
@@ -275,6 +232,9 @@ class Poll:
 
     def answer(self, now_ms: int, live_votes: Mapping[str, int] | None, *, has_token: bool) -> dict[str, Any]:
         """Return the poll as phones and graphics read it."""
+        current = self.current(now_ms)
+        if current is not self:
+            return current.answer(now_ms, None, has_token=has_token)
         state = self.state(now_ms)
         is_spec_shown = has_token or self.spec.preview or state != "unopened"
         spec = self.spec if is_spec_shown else PollSpec({})
@@ -288,7 +248,8 @@ class Poll:
             "choices": [{"choice": choice, "label": label} for choice, label in spec.choices.items()],
             "votes_per_viewer": spec.votes_per_viewer,
             "state": state,
-            "final": self.result is not None,
+            "final": self.is_final,
+            "rehearsal": self.is_rehearsal,
             "opened_ms": self.opened_ms,
             "closed_ms": self.closed_ms,
             "round": self.round,
@@ -323,7 +284,7 @@ def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
         show, poll, name = split_key(key)
         round_and_kind, _, _ = name.partition("-")
         round_text, _, kind = round_and_kind.rpartition(".")
-        if kind in (OPENED, CLOSED, RESULT) and (not round_text or round_text.isdecimal()):
+        if kind in (OPENED, CLOSED, RESULT, REHEARSED) and (not round_text or round_text.isdecimal()):
             rounds.setdefault((show, poll, int(round_text or 1)), []).append((kind, text))
     polls: dict[tuple[str, str], Poll] = {}
     for (show, poll, number), texts in sorted(rounds.items()):
@@ -338,7 +299,7 @@ def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
 
 
 def _parse_round(texts: list[tuple[str, str]]) -> tuple[Marks, FinalResult | None]:
-    result_text = dict(texts).get(RESULT)
+    result_text = dict(texts).get(RESULT) or dict(texts).get(REHEARSED)
     if result_text:
         result = msgspec.json.decode(result_text, type=FinalResult)
         return result.marks or ((OPENED, result.opened), (CLOSED, result.closed)), result

@@ -15,7 +15,8 @@ from primetime.core.native import loops
 from primetime.shows.polls import ballots, counting
 from primetime.shows.polls.ballots import Sample, Scan
 from primetime.shows.polls.counting import ALL_TIME, Count
-from primetime.storage.polls.records import FaultyVotes, Mark, Poll
+from primetime.storage.polls.records import Mark, Poll
+from primetime.storage.polls.tally import FaultyVotes
 from primetime.storage.tables import ledger
 from primetime.storage.tables.slices import ORDER
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot, nonzero

@@ -10,7 +10,8 @@ from primetime.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS, Acc
 from primetime.ledger.shipped import ShippingCheck
 from primetime.shows.polls import completeness, doubts, live_counts, results
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
-from primetime.storage.polls.records import NEVER_MS, FaultyVotes, Mark, Poll, Tally
+from primetime.storage.polls.records import NEVER_MS, Mark, Poll
+from primetime.storage.polls.tally import FaultyVotes, Tally
 from primetime.storage.spool.directory import SegmentId
 from primetime.storage.tables.ledger import DONE, OPEN, POLLS, Row
 from primetime.storage.tables.segment_polls import Summary
@@ -99,41 +100,40 @@ def test_uncounted_votes_that_could_decide_together_hold_the_result(
     ship(tmp_path, operator.hbase)
     operator.open(is_stated=is_stated)
     operator.close()
-    result = operator.result(yes=False)
+    result = operator.result(as_counted=False)
     assert (result.is_held, result.is_final) == (bool(kinds), not kinds)
     if kinds:
         assert result.verdict.reasons[0].startswith(f"{kinds} votes could change the winner (2 for b): to record")
-    assert operator.result(yes=True).is_final
+    assert operator.result(as_counted=True).is_final
 
 
 @pytest.mark.parametrize(
     ("lead", "early", "unverified", "faulty", "is_scanned"),
-    [(2, 1, 0, 0, True), (3, 1, 0, 0, False), (6, 1, 1, 1, True), (7, 1, 1, 1, False), (1, 0, 1, 0, False)],
+    [(2, 1, 0, 0, True), (3, 1, 0, 0, False), (6, 1, 1, 1, True), (7, 1, 1, 1, False), (1, 0, 0, 0, False)],
 )
-def test_early_votes_are_read_again_only_if_they_could_matter(monkeypatch, lead, early, unverified, faulty, is_scanned):
+def test_the_votes_are_read_again_only_if_uncounted_ones_could_matter(
+    monkeypatch, lead, early, unverified, faulty, is_scanned
+):
     scans = []
-    monkeypatch.setattr(doubts, "weigh_early", lambda *_: scans.append(1) or FaultyVotes())
-    tally = Tally({"a": lead, "b": 0}, early=early)
+    monkeypatch.setattr(doubts, "_weigh", lambda *_: scans.append(1) or doubts._Effect())
+    tally = Tally({"a": lead, "b": 0}, early=early, unverified=unverified, stray=faulty)
     count = SimpleNamespace(tally=tally, unverified_voters={"b": unverified}, faulty=FaultyVotes({"b": faulty}))
-    doubts.find_deciding(None, POLL, count, None)
+    doubts.judge(None, POLL, count, None, list(doubts.of_opening(POLL, None)), None)
     assert bool(scans) is is_scanned
 
 
 @pytest.mark.parametrize(("begins_s", "until_s", "since_s"), [(-60, 60, -60), (0, 60, -3600), (-60, 0, -3600)])
-def test_early_votes_count_from_the_start_of_the_broadcast_or_else_for_an_hour(monkeypatch, begins_s, until_s, since_s):
+def test_early_votes_count_from_the_start_of_the_broadcast_or_else_for_an_hour(begins_s, until_s, since_s):
     opened_s = OPENED_MS // 1000
     begins, until = (datetime.fromtimestamp(opened_s + seconds, UTC) for seconds in (begins_s, until_s))
-    starts = []
-    monkeypatch.setattr(doubts, "weigh_early", lambda *given: starts.append(given[-1]) or FaultyVotes())
-    count = SimpleNamespace(tally=Tally({"a": 0, "b": 0}, early=1), unverified_voters={}, faulty=FaultyVotes())
     poll = Poll(SHOW, "final", SPEC, Mark(opened_s * 1000, SPEC), CLOSING)
-    doubts.find_deciding(None, poll, count, SimpleNamespace(begins=begins, until=until))
-    assert starts == [(opened_s + since_s) * 1000]
+    [early] = doubts.of_opening(poll, SimpleNamespace(begins=begins, until=until))
+    assert early.periods == (((opened_s + since_s) * 1000, opened_s * 1000),)
 
 
-def test_not_even_yes_makes_a_poll_final_that_was_never_opened(operator):
+def test_not_even_as_counted_is_a_poll_final_that_was_never_opened(operator):
     operator.close()
-    result = operator.result(yes=True)
+    result = operator.result(as_counted=True)
     assert result.is_held and "never opened" in result.verdict.reasons[0]
 
 
@@ -147,7 +147,7 @@ def test_a_deletion_of_the_shows_events_since_the_opening_holds_the_result(opera
     monkeypatch.setattr(completeness, "StoredEvents", stored_events)
     operator.open()
     operator.close()
-    result = operator.result(yes=False)
+    result = operator.result(as_counted=False)
     assert result.is_held is is_held and ("votes may be missing" in str(result.verdict.reasons)) is is_held
 
 
@@ -345,4 +345,4 @@ def test_the_summaries_must_cover_all_merged_rows_that_name_the_poll(monkeypatch
     monkeypatch.setattr(
         completeness.segment_polls, "read", lambda *_, **__: {f"{segment}/0": Summary(0, 0, summarised, None)}
     )
-    assert (completeness._read_summaries(None, POLL, rows) is not None) is is_complete
+    assert (completeness.read_summaries(None, POLL, rows) is not None) is is_complete

@@ -60,7 +60,7 @@ class Page:
         control = SimpleNamespace(
             open=open_poll,
             close=lambda: operator.close(next_ms()),
-            result=lambda _, yes: operator.result(yes=yes),
+            result=lambda _, as_counted: operator.result(as_counted=as_counted),
         )
         room = Room(SHOW, {"final": SPEC}, hbase=self.hbase, needs_opening=True, is_demo=is_demo)
         self.audience, cluster = Audience(SHOW, [address], room=room), FakeCluster()

@@ -6,7 +6,8 @@ import pytest
 
 from primetime.core.poll_spec import PollSpec
 from primetime.storage.polls import records
-from primetime.storage.polls.records import CLOSED, NEVER_MS, OPENED, FaultyVotes, FinalResult, Mark, Poll, Tally
+from primetime.storage.polls.records import CLOSED, NEVER_MS, OPENED, FinalResult, Mark, Poll
+from primetime.storage.polls.tally import FaultyVotes, Tally
 
 SPEC = PollSpec({"a": "Anna", "b": "Ben"}, "Who wins?")
 OPENING = Mark(100, SPEC, given_ms=100)

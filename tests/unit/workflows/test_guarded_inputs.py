@@ -21,7 +21,7 @@ from primetime.workflows import backup
 from primetime.workflows.app.source_guard import guarding_source
 from primetime.workflows.changing import Terms, changing
 from primetime.workflows.policy import Overrides
-from primetime.workflows.polls import PollControl
+from primetime.workflows.poll_target import PollTarget
 from primetime.workflows.up import up
 from tests.support.clones import BOTH, first_clone
 from tests.support.team import commit, git
@@ -146,8 +146,8 @@ def test_up_of_processes_records_its_polls_unless_its_checkout_is_behind(own, mo
 def test_a_poll_opens_as_it_was_applied_and_no_record_holds_it_up(own, monkeypatch):
     def new_round(clone):
         notices.listen((warnings := []).append)
-        control = PollControl(lambda: SimpleNamespace(topology=clone.topology), "quiz", "final")
-        return "".join(control._spec.choices), len(warnings)
+        target = PollTarget(lambda: SimpleNamespace(topology=clone.topology), "quiz", "final", None, None)
+        return "".join(target.spec.choices), len(warnings)
 
     monkeypatch.setattr(applied_polls, "WAIT_S", 600)
     own.declare(BOTH, polls={"final": ["a", "b"]})

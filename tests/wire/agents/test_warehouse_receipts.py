@@ -19,7 +19,8 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.paths import REPO
 from primetime.ledger.warehouse import check, rebuild
 from primetime.storage.polls import in_hbase, in_warehouse
-from primetime.storage.polls.records import FinalResult, Mark, Tally, record
+from primetime.storage.polls.records import FinalResult, Mark, record
+from primetime.storage.polls.tally import Tally
 from primetime.storage.spool.directory import Spool
 from primetime.storage.warehouse import client
 from primetime.storage.warehouse.audiences import Audience

@@ -6,10 +6,10 @@ from threading import Barrier
 import pytest
 
 from primetime.cli import poll_actions as command
-from primetime.shows.polls import clocks, count_jobs
+from primetime.shows.polls import clocks, count_jobs, questions
 from primetime.storage.polls import in_hbase, in_redis
 from primetime.storage.tables.slices import ORDER, SMALL_SCANS
-from primetime.workflows import polls
+from primetime.workflows import poll_results
 from tests.support.poll_studio import Studio
 from tests.support.polls import ballot
 
@@ -40,7 +40,7 @@ def test_a_closing_is_printed_before_any_event_is_read(studio, monkeypatch, opti
 def test_the_scans_of_a_sample_run_side_by_side(studio, monkeypatch):
     meeting, together = Barrier(SMALL_SCANS, timeout=MEETING_S), ORDER[1 : 1 + SMALL_SCANS]
     met = []
-    monkeypatch.setattr(polls.doubts, "SAMPLE", polls.doubts.SAMPLE._replace(seconds=3600))
+    monkeypatch.setattr(questions, "SAMPLE", questions.SAMPLE._replace(seconds=3600))
     precede(
         monkeypatch, studio.hbase, "versions", lambda _, row, *__: row[0] in together and met.append(meeting.wait())
     )
@@ -68,7 +68,12 @@ def test_redis_sends_only_the_records_of_the_show_in_one_answer(studio, server, 
 
 def test_the_warehouse_gets_a_result_after_it_is_printed_and_also_if_that_fails(studio, monkeypatch):
     printed = []
-    precede(monkeypatch, polls, "_copy_to_warehouse", lambda *_: printed.append(sys.stdout.buffer.getvalue().decode()))
+    precede(
+        monkeypatch,
+        poll_results,
+        "_copy_to_warehouse",
+        lambda *_: printed.append(sys.stdout.buffer.getvalue().decode()),
+    )
     studio.poll("close")
     studio.poll("result", "--wait")
     assert "final: a wins" in printed.pop()

@@ -30,14 +30,14 @@ def last_line(done):
 
 
 @pytest.mark.parametrize("is_redis_away", [False, True])
-def test_a_rehearsal_s_votes_stay_out_of_the_poll(studio, is_redis_away):
+def test_a_repeated_opening_keeps_or_drops_the_votes_only_by_name(studio, is_redis_away):
     assert [studio.poll("open").code for _ in range(2)] == [0, 0]  # without votes, a repetition is harmless
     vote(studio, "a", range(5))
     studio.is_redis_away = is_redis_away
-    refused = studio.poll("open")
-    assert refused.code == 2 and re.search("has 5 votes.*--yes to keep them, or add --again", refused.text)
+    refused = studio.poll("open", "--yes")
+    assert refused.code == 2 and re.search("has 5 votes.*--keep-votes to keep them, or add --drop-votes", refused.text)
     assert studio.poll("open", console=terminal("n")).code
-    assert studio.poll("open", "--yes").data["round"] == 1
+    assert studio.poll("open", "--keep-votes").data["round"] == 1
     studio.is_redis_away = False
     assert studio.poll("open", console=terminal("y")).data["round"] == 2
     vote(studio, "b", range(10, 13))
@@ -68,11 +68,11 @@ def test_a_stranger_s_votes_hold_a_result_back_only_until_the_operator_decides(s
     for number, how in enumerate(others, start=1):
         vote(studio, "b", range(100 * number, 100 * number + 12 // len(others)), **how)
     studio.poll("close")
-    held = studio.poll("result", "--wait")
+    held = studio.poll("result", "--wait", "--yes")
     assert (held.code, held.data["final"]) == (3, False)
     assert last_line(held).startswith(f"provisional: {kinds} votes could change the winner (12 for b)")
     vote(studio, "b", range(500, 600), **others[0])  # the stranger goes on
-    words = shlex.split(re.search("without them, run (.*--yes)", held.out)[1])
+    words = shlex.split(re.search("as counted, run (.*--as-counted)", held.out)[1])
     for done in (studio.run(*words[words.index("poll") :]), studio.poll("result")):
         assert done.code == 0 and last_line(done).startswith("final: a wins with 10 of 10 votes")
 
@@ -91,7 +91,7 @@ def test_votes_that_a_late_opening_left_out_hold_the_result_if_they_could_decide
 def test_a_poll_that_was_never_opened_has_no_result_until_its_opening_is_stated(studio):
     vote(studio, "a", range(3))
     assert [studio.poll("close", *options).code for options in ((), ["--yes"])] == [2, 0]
-    held = studio.poll("result", "--wait", "--yes")
+    held = studio.poll("result", "--wait", "--as-counted")
     assert held.code == 3 and last_line(held).startswith("provisional: the poll was never opened")
     assert studio.poll("open", "--at", "1m").code == 0
     assert last_line(studio.poll("result")).startswith("final: a wins with 3 of 3")
@@ -115,7 +115,7 @@ def test_a_result_that_may_lack_votes_is_never_called_final(studio):
     studio.run("ledger", "accept", "--yes")
     held = studio.poll("result")
     assert (held.code, held.data["final"]) == (3, False) and "votes may be missing" in last_line(held)
-    for done in (studio.poll("result", "--yes"), studio.poll("result")):
+    for done in (studio.poll("result", "--as-counted"), studio.poll("result")):
         assert done.code == 3 and re.match("not proved: a wins .* but votes may be missing: ", last_line(done))
     assert "recorded, but votes may be missing" in studio.run("poll", "list").out
 

@@ -47,7 +47,7 @@ def warning_of_ready(studio):
     return raised.value
 
 
-def test_a_rehearsed_poll_is_a_warning_of_show_ready(studio):
+def test_a_used_poll_is_a_warning_of_show_ready(studio):
     assert "warning" not in list_polls(studio.inventory(studio.topology), studio.show)
     for action in ("open", "close", "result"):
         studio.poll(action)
@@ -65,15 +65,15 @@ def test_a_result_names_the_labels_of_a_tie_and_the_chosen_round(studio):
     assert "tie for rank 1 with 1 vote each: Anna (a), Ben (b)" in text and text.endswith("round 1)\n")
 
 
-def test_a_new_round_has_todays_choices_and_leaves_the_rehearsal_its_result(studio):
+def test_a_new_round_has_todays_choices_and_leaves_the_last_one_its_result(studio):
     studio.poll("open")
     studio.vote(ann="a", bob="a")
     studio.declare("[a, b, c]")
     states = str(warning_of_ready(studio))
     assert states.startswith("final is open since") and "not as declared; semi is not opened; voters are not" in states
-    repeated = studio.poll("open", "--yes")
+    repeated = studio.poll("open", "--keep-votes")
     assert repeated.code == 0 and "already open since" in repeated.text and "another declaration" in repeated.text
-    assert "choices: a, b, c" in studio.poll("open", "--again", "--yes").text
+    assert "choices: a, b, c" in studio.poll("open", "--again", "--drop-votes").text
     studio.vote(ann="c")
     assert (
         studio.poll("close", "--at", utc(now_ms := instant()), "--grace", "1h").data["closed_ms"] == now_ms + 3_600_000

@@ -31,7 +31,7 @@ from tests.support.polls import Shipper, ballot, recount
 from tests.support.viewers import viewer
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
-ACTIONS = ("open", "again", "close", "result")
+ACTIONS = ("open", "rehearse", "again", "close", "result")
 
 
 @pytest.fixture
@@ -227,7 +227,33 @@ def test_off_air_an_unanswered_question_stops_the_order(studio, monkeypatch):
     assert [entry["exit_code"] for entry in studio.run("history").data["history"]] == [1, 1]
 
 
-def test_a_result_that_needs_the_operator_s_yes_stays_provisional(studio, anna):
+def test_a_rehearsal_comes_first_off_air_and_needs_no_answer(studio):
+    next_week = f"quiz-{studio.start + timedelta(14):%Y%m%d}"
+    with studio.desk(show=next_week):
+        anna = studio.link("--producer", "Anna")
+        assert anna.poll()["actions"] == ["rehearse", "open"]
+        for action in ("rehearse", "rehearse", "close", "result"):
+            studio.order(anna, action)
+        anna.sees(state="rehearsed", round=1, is_rehearsal=True, actions=["rehearse", "open"])
+        for _ in range(2):
+            studio.order(anna, "rehearse")
+        anna.sees(state="open", round=2, is_rehearsal=True, actions=["close", "open"])
+        with studio.ending():
+            anna.send("open", round=2)
+            anna.answer(anna.question(), True)
+        anna.sees(state="open", round=3, is_rehearsal=False, is_from_before=True)
+
+
+def test_a_rehearsal_that_was_left_open_is_gone_on_air(studio, anna):
+    studio.poll("open", "--rehearsal", "--at", "10m")
+    anna.sees(state="unopened", round=2, is_rehearsal=False, actions=["open"], total=None)
+    for _ in range(2):
+        studio.order(anna, "open", round=2)
+    vote(studio, first="b")
+    anna.sees(state="open", round=2, total=1, is_from_before=False)
+
+
+def test_everybody_sees_why_a_result_stays_provisional(studio, anna):
     studio.order(anna, "open")
     vote(studio, first="a")
     studio.send([ballot(viewer(number), "b", poll="finale", show=studio.show) for number in range(5)])
@@ -237,7 +263,8 @@ def test_a_result_that_needs_the_operator_s_yes_stays_provisional(studio, anna):
     studio.order(anna, "result")
     poll = anna.sees(state="closed")
     assert poll["order"]["state"] == "provisional" and "could change the winner" in poll["order"]["detail"]
-    assert studio.poll("result", "--yes").data["final"]
+    assert studio.link("--watcher", "Ben").poll()["order"] == poll["order"]
+    assert studio.poll("result", "--as-counted").data["final"]
     anna.sees(state="final", order=None)
 
 

@@ -1,6 +1,7 @@
 """The desk's page in a browser. With DESK_SCREENSHOTS=FOLDER, it also saves each state in three sizes."""
 
 import os
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -102,6 +103,22 @@ def test_a_producer_runs_a_poll_and_each_state_fits_each_screen(studio, page):
     assert page.text("#answer") == "Not known"
     assert not any(button.is_enabled() for button in page.browser.find_elements(By.CSS_SELECTOR, "main button"))
     assert_fits(page, "7-no-desk")
+
+
+def test_one_press_begins_a_rehearsal_whose_count_is_no_final_result(studio, page):
+    with studio.desk(show=f"quiz-{studio.start + timedelta(14):%Y%m%d}"):
+        page.open(studio.link("--producer", "Anna").url)
+        with studio.ending():
+            page.press("[data-poll=final] .main[data-action=rehearse]")
+        page.shows("[data-poll=final] .banner", "Rehearsal")
+        page.order("final", "close")
+        page.order("final", "result")
+        page.is_in_state("final", "rehearsed")
+        assert "Final" not in page.text("[data-poll=final]")
+        assert_fits(page, "10-rehearsal")
+        page.press("[data-poll=final] [data-action=open]")
+        page.shows("#confirm[open]", "The show has not begun")
+        assert page.browser.take_errors() == []
 
 
 def test_after_a_lost_answer_the_page_shows_what_has_happened(studio, page):

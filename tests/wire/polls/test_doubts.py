@@ -6,10 +6,10 @@ import shlex
 import pytest
 
 from primetime.ledger import redis_progress
-from primetime.shows.polls import doubts
+from primetime.shows.polls import questions
 from primetime.shows.polls.ballots import Sample
 from primetime.shows.polls.times import utc
-from primetime.storage.polls.records import Tally
+from primetime.storage.polls.tally import Tally
 from primetime.workflows import polls
 from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
@@ -45,7 +45,9 @@ def test_a_repeated_new_round_asks_first_and_can_be_undone(studio, is_redis_away
     stopped = studio.poll("open", "--again", console=terminal(""))
     assert re.search("stopped, because round 2 of poll final has been open for .* leaves out 100 votes", stopped.text)
     studio.is_redis_away = False
-    done = studio.poll("open", "--again", "--yes")
+    refused = studio.poll("open", "--again", "--yes")
+    assert refused.code == 2 and "add --drop-votes" in refused.text
+    done = studio.poll("open", "--again", "--drop-votes")
     assert (done.code, done.data["round"]) == (0, 3) and re.search("warning: .* 100 votes", done.text)
     vote(studio, "b", range(100, 105))
     undo(studio, done)
@@ -86,7 +88,7 @@ def test_an_opening_in_time_does_not_warn(studio):
 
 
 def test_a_large_late_opening_projects_from_a_sample_and_still_keeps_all(studio, monkeypatch):
-    monkeypatch.setattr(doubts, "SAMPLE", Sample(100, 3600))
+    monkeypatch.setattr(questions, "SAMPLE", Sample(100, 3600))
     for first in range(0, 400, 100):
         vote(studio, "b", range(first, first + 100))
     done = studio.poll("open")
@@ -113,7 +115,7 @@ def test_a_gap_in_the_live_counts_does_not_affect_the_result(studio, monkeypatch
     vote(studio, "a", range(5))
     studio.poll("close")
     assert f"poll:{studio.show}:final" in studio.run("ledger").text
-    done = studio.poll("result", "--yes")  # the early votes could decide
+    done = studio.poll("result", "--as-counted")  # the early votes could decide
     assert (done.code, done.data["votes"]) == (0, {"a": 5, "b": 0})
 
 
@@ -129,7 +131,7 @@ def test_close_and_result_warn_if_unverified_votes_could_change_the_winner(studi
     studio.poll("open")
     vote(studio, "b", range(2), token_s=-5)  # their verified votes follow
     vote(studio, "a", range(3))
-    vote(studio, "b", range(2, 3 + unverified), token_s=-5)
+    vote(studio, "b", range(3, 3 + unverified), token_s=-5)
     for action in ("result", "close", "result", "result"):
         done = studio.poll(action)
         assert (f"could change the winner ({unverified} for b)" in done.text) == is_warned
@@ -158,7 +160,7 @@ def test_close_and_result_warn_if_votes_for_a_misspelt_poll_could_change_the_win
 
 
 def test_a_large_poll_s_closing_projects_from_a_sample(studio, monkeypatch):
-    monkeypatch.setattr(doubts, "SAMPLE", Sample(100, 3600))
+    monkeypatch.setattr(questions, "SAMPLE", Sample(100, 3600))
     studio.poll("open")
     vote(studio, "a", range(64))
     for first in range(100, 400, 100):

@@ -14,7 +14,7 @@ from primetime.archive.places import Folder
 from primetime.backup.vault import Vault
 from primetime.shows import forget_viewer
 from primetime.shows.polls.times import utc
-from primetime.storage.polls.records import KINDS
+from primetime.storage.polls.tally import KINDS
 from primetime.storage.tables import forgotten
 from primetime.topology.shows import series
 from tests.support import backups
@@ -35,6 +35,7 @@ class Evening:
         self.instants = []
         self.times = {}
         self.final = None
+        self.is_second_round = False
 
     def traffic(self):
         studio, random, token_s = self.studio, self.random, self.random.choice([3600, 3600, -5])
@@ -61,7 +62,7 @@ class Evening:
         """Of repeated commands, the first one counts."""
         self.times.setdefault(action, instant())
         with self.outage():
-            assert self.studio.poll(action, "--yes").code == 0
+            assert self.studio.poll(action, "--yes", "--keep-votes").code == 0
 
     def repeat(self):
         self.order(list(self.times)[-1])
@@ -71,7 +72,7 @@ class Evening:
         times = self.times | {action: self.random.choice(self.instants)}
         if times["open"] < times.get("close", float("inf")) and times != self.times:
             with self.outage() as away:
-                done = self.studio.poll(action, "--yes", "--at", utc(times[action]))
+                done = self.studio.poll(action, "--keep-votes", "--at", utc(times[action]))
             codes = [1 if away == "hbase" else 2 if self.final else 0]
             assert done.code in codes + [2] * (away == "redis"), done.text  # Redis may have the other time alone
             self.times = self.times if done.code else times
@@ -116,22 +117,23 @@ class Evening:
         self.studio.ship()
         assert "corrupt" in kinds(checked(self.studio.hbase, nginx.spool))
 
-    def rehearse(self):
+    def use_the_first_round(self):
         for action in ("open", "close", "result")[: self.random.randint(1, 3)]:
             with self.outage():
-                self.studio.poll(action, "--yes")
+                self.studio.poll(action, "--as-counted" if action == "result" else "--yes")
             self.traffic()
         self.studio.declare("[a, b, c]")
+        self.is_second_round = True
         self.choices, self.times["open"] = "abc", instant()
         with self.outage() as away:
-            assert self.studio.poll("open", "--again", "--yes").code == (away == "hbase")
+            assert self.studio.poll("open", "--again", "--drop-votes").code == (away == "hbase")
         if away:  # as the manual says
-            options = ["--again", "--at", utc(self.times["open"])] * (away == "hbase")
-            assert self.studio.poll("open", "--yes", *options).code == 0
+            again = ["--again", "--drop-votes", "--at", utc(self.times["open"])]
+            assert self.studio.poll("open", *(again if away == "hbase" else ["--keep-votes"])).code == 0
 
     def ask(self):
         with self.outage():
-            self.check(self.studio.poll("result", "--yes").data)
+            self.check(self.studio.poll("result", "--as-counted").data)
 
     def check(self, result, is_settled=False):
         """Votes after the closing may still be on their way, unless the cluster is settled."""
@@ -149,6 +151,9 @@ class Evening:
         for (vote, has_token), times in self.sent.items():
             fields = json.loads(vote)
             user, choice = fields["user"], fields["data"]["choice"]
+            first_ms = min(self.sent.get((vote, not has_token), []) + times)
+            if self.is_second_round and first_ms < window.start and user not in self.forgotten:
+                times = [first_ms]  # it was cast before this round
             if choice not in self.choices and user not in self.forgotten:
                 uncounted["invalid"] += 1
             elif not any(at_ms in window for at_ms in times):
@@ -179,7 +184,7 @@ def test_a_final_result_is_right_and_a_settled_cluster_reaches_one(seed, server,
         evening.damage_an_old_segment()
         evening.traffic()
         if seed % 2:
-            evening.rehearse()
+            evening.use_the_first_round()
         for action in ("open", "close"):
             evening.order(action)
             for step in random.sample(steps, 7):
@@ -188,7 +193,7 @@ def test_a_final_result_is_right_and_a_settled_cluster_reaches_one(seed, server,
                 step()
         studio.adopt()
         studio.ship()
-        done = studio.poll("result", "--yes", "--output", tmp_path / "notary")
+        done = studio.poll("result", "--as-counted", "--output", tmp_path / "notary")
         assert done.code == 0, done.text
         evening.check(done.data, is_settled=True)
         assert recount(tmp_path / "notary") == nonzero(evening.final["votes"])

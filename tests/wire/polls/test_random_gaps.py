@@ -152,7 +152,7 @@ class Evening:
 
     def new_round(self):
         self.opened_ms, self.closed_ms = instant(), None
-        assert self.studio.poll("open", "--again", "--yes").code == 0
+        assert self.studio.poll("open", "--again", "--drop-votes").code == 0
 
     def close(self):
         self.closed_ms = self.closed_ms or instant()

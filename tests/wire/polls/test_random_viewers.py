@@ -13,7 +13,7 @@ import pytest
 
 from primetime.core.paths import REPO
 from primetime.shows import forget_viewer
-from primetime.storage.polls.records import KINDS
+from primetime.storage.polls.tally import KINDS
 from tests.support import seeds
 from tests.support.faulty_votes import MISTAKES
 from tests.support.poll_studio import Studio, instant
@@ -116,7 +116,7 @@ def test_each_vote_counts_once_or_its_client_reports_why_not(seed, server, tmp_p
         erased = {phone["vote"]["user"]: choice_of(phone) for phone in random.sample(phones, 14)}
         forget_viewer.from_hbase(studio.hbase, forget_viewer.find_events(studio.hbase, erased, len))
         studio.poll("close")
-        result = studio.poll("result", "--yes", "--output", tmp_path / "notary").data
+        result = studio.poll("result", "--as-counted", "--output", tmp_path / "notary").data
         remaining = {choice: 1 for choice in counted if choice not in erased.values()}
         assert nonzero(result["votes"]) == recount(tmp_path / "notary") == remaining
 
@@ -175,7 +175,7 @@ def test_every_acknowledged_vote_is_in_exactly_one_number(seed, server, tmp_path
         acknowledged = len(set(nginx.stored())) + audience.copies
         studio.ship()
         studio.poll("close")
-        result = studio.poll("result", "--yes", "--output", tmp_path / "notary").data
+        result = studio.poll("result", "--as-counted", "--output", tmp_path / "notary").data
         assert nonzero(result["votes"]) == studio.live() == recount(tmp_path / "notary") == audience.votes
         assert Counter({kind: result[kind] for kind in KINDS}) == audience.uncounted
         assert audience.votes.total() + audience.uncounted.total() == acknowledged

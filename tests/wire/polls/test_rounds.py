@@ -58,3 +58,13 @@ def test_an_opening_that_is_set_back_takes_over_the_votes_of_the_round_before(st
     studio.poll("open", "--at", utc(opened_ms))
     studio.poll("close")
     assert nonzero(studio.poll("result").data["votes"]) == studio.live() == {"a": 1}
+    assert "round 2 has taken over votes of this round" in studio.poll("result", "--round", 1, "--as-counted").text
+
+
+def test_the_votes_of_a_final_round_count_again_only_on_purpose(studio):
+    opened = utc(studio.poll("open").data["opened_ms"])
+    send(studio, ballot("ann", "a", show=studio.show))
+    studio.poll("close")
+    assert studio.poll("result").code == 0
+    refused = studio.poll("open", "--again", "--at", opened, "--yes")
+    assert refused.code == 2 and "adds 1 vote of round 1, which has a final result" in refused.text

@@ -29,7 +29,7 @@ def vote(studio, choice, *places, token_s=3600):
 
 def final(studio, votes):
     studio.poll("close")
-    result = studio.poll("result", "--yes", "--output", studio.folder / "notary").data
+    result = studio.poll("result", "--as-counted", "--output", studio.folder / "notary").data
     assert nonzero(result["votes"]) == studio.live() == recount(studio.folder / "notary") == votes
     return result
 
@@ -60,7 +60,7 @@ def test_a_new_round_empties_all_places_and_a_correction_fills_them_again(studio
     studio.poll("open")
     vote(studio, "a", 1, 2, 3)
     declare(studio, 2)
-    assert "leaves out 3 votes" in studio.poll("open", "--again", "--yes").text
+    assert "leaves out 3 votes" in studio.poll("open", "--again", "--drop-votes").text
     assert studio.server.client().keys("vote:*") == []
     vote(studio, "b", 2)
     studio.poll("open", "--at", "4m")

@@ -15,7 +15,7 @@ from primetime.artifacts import loops as compiler
 from primetime.core.native import loops
 from primetime.core.paths import REPO
 from primetime.shows import forget_viewer
-from primetime.storage.polls.records import KINDS
+from primetime.storage.polls.tally import KINDS
 from tests.support.faulty_votes import MISTAKES
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount
@@ -81,7 +81,7 @@ def test_table_result_and_recount_agree(studio, tmp_path, monkeypatch, seed):
     compiler.ensure()
     loops.library.cache_clear()
     hold_random_poll(studio, random.Random(seed), places=1 + seed % 2 * 2)
-    result = studio.poll("result", "--yes", "--output", tmp_path / "notary")
+    result = studio.poll("result", "--as-counted", "--output", tmp_path / "notary")
     done = table(studio, "--poll", "final")
     assert (result.code, done.code) == (0, 0)
     assert counted(done.rows) == nonzero(result.data["votes"]) == recount(tmp_path / "notary")
@@ -147,7 +147,7 @@ def test_an_earlier_round_has_a_table_of_its_own(studio):
     studio.poll("open")
     studio.vote(crew="a")
     instant()
-    studio.poll("open", "--again", "--yes")
+    studio.poll("open", "--again", "--drop-votes")
     instant()
     studio.vote(ann="b")
     assert counted(table(studio, "--poll", "final").rows) == {"b": 1}

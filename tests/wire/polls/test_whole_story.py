@@ -127,7 +127,9 @@ def test_a_poll_closes_while_its_collector_and_redis_are_down(cluster, tmp_path)
     doubtful = cluster.run("poll", "result", *names, "--timeout", "4m", code=3).stdout
     assert "early votes could change the winner (1 for b)" in doubtful
     assert "0 ms later" not in doubtful
-    final = cluster.run("poll", "result", *names, "--yes", "--timeout", "4m", "--output", tmp_path / "notary").stdout
+    final = cluster.run(
+        "poll", "result", *names, "--as-counted", "--timeout", "4m", "--output", tmp_path / "notary"
+    ).stdout
     assert "1 early, 2 late" in final and "final: Anna (a) wins with 2 of 3 votes" in final
     assert recount(tmp_path / "notary") == {"a": 2, "b": 1}
     path = f"/polls/{SHOW}/final?t={cluster.run('poll', 'token', SHOW).stdout.strip()}"

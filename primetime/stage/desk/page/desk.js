@@ -79,16 +79,22 @@ function open(dialog) {
 
 function confirm(poll, action) {
   wish = { action, poll: poll.name, round: poll.round }
+  if (action === "rehearse") return give()
+  const kind = poll.is_rehearsal && action === "result" ? "_rehearsal" : !state.has_begun && action === "open" ? "_early" : ""
   text("confirm-title", titleOf(poll))
-  text("confirm-text", t(`desk.confirm_${action}`))
+  text("confirm-text", t(`desk.confirm_${action}${kind}`))
   text("confirm-yes", t(`desk.${action}`))
   byId("grace-row").hidden = action !== "close"
   open("confirm")
 }
 
-async function send() {
+function send() {
   if (!byId("confirm").open) return
   byId("confirm").close()
+  give()
+}
+
+async function give() {
   const poll = pollNamed(wish.poll)
   const grace = wish.action === "close" ? { grace_s: Number(byId("grace").value) } : {}
   const sent = post("/orders", { ...wish, ...grace })

@@ -46,16 +46,17 @@ function drawPoll(poll, { time, note, mayRun, isCurrent }) {
   const part = (name) => card.querySelector(`.${name}`)
   const running = poll.order?.state === "running" ? poll.order.action : null
   card.dataset.state = poll.state
-  fill(part("heading"), [poll.state, poll.round, poll.question], () => heading(poll))
+  card.classList.toggle("rehearsal", poll.is_rehearsal)
+  fill(part("heading"), [poll.state, poll.round, poll.question, poll.is_rehearsal, poll.is_from_before], () => heading(poll))
   fill(part("actions"), [poll.actions, running, isCurrent], () =>
-    poll.actions.map((action) => button({ action }, t(`desk.${action}`), isCurrent && action !== running)),
+    poll.actions.map((action, index) => button({ action }, t(`desk.${action}`), isCurrent && action !== running, !index && action !== "again")),
   )
   fill(part("order"), [poll.order, note], () => order(poll.order, note))
   fill(part("counts"), [poll.state, poll.choices], () => counts(poll))
   fill(part("result"), poll.result, (result) => (result ? outcome(poll) : []))
   fill(part("proof"), poll.result, (result) => (result ? [proof(result)] : []))
   fill(part("marks"), [poll.state, poll.opened, poll.closed], () => marks(poll, time))
-  fill(part("files"), [mayRun && poll.state === "final", isCurrent], ([hasFiles]) =>
+  fill(part("files"), [mayRun && Boolean(poll.result), isCurrent], ([hasFiles]) =>
     hasFiles ? [button({ file: "votes.csv" }, t("desk.table"), isCurrent), button({ file: "proof.zip" }, t("desk.notary"), isCurrent)] : [],
   )
 }
@@ -74,7 +75,10 @@ function cardOf(name) {
 function heading(poll) {
   const names = [poll.question && t("desk.named", { name: poll.name }), poll.round > 1 && t("notary.round", { number: poll.round })].filter(Boolean)
   const state = element("span", "state", t(`desk.is_${poll.state}`))
-  return [element("p", "", state, element("span", "soft", ...names.map((name) => ` · ${name}`))), element("h2", "", titleOf(poll))]
+  const lines = [element("p", "", state, element("span", "soft", ...names.map((name) => ` · ${name}`))), element("h2", "", titleOf(poll))]
+  if (poll.is_rehearsal) lines.unshift(element("p", "banner", t("desk.rehearsal")))
+  if (poll.is_from_before) lines.push(element("p", "bad", t("desk.from_before")))
+  return lines
 }
 
 function order(given, note) {
@@ -100,7 +104,7 @@ function counts({ state, choices, total, gap }) {
   })
   if (state === "unopened") return total ? [...rows, element("p", "total bad", t("desk.early", { count: total }))] : rows
   const absence = gap ? `desk.gap_${gap}` : "desk.no_live_count"
-  const sum = total === null ? t(absence) : t(state === "final" ? "desk.counted" : "desk.live_count", { count: total })
+  const sum = total === null ? t(absence) : t(["final", "rehearsed"].includes(state) ? "desk.counted" : "desk.live_count", { count: total })
   return [...rows, element("p", "total", sum)]
 }
 
@@ -108,6 +112,7 @@ function outcome({ result, choices, total }) {
   const values = { names: result.leaders.join(" · "), votes: Math.max(...choices.map((choice) => choice.votes)), total }
   const winner = t(`notary.${["no_vote", "winner"][result.leaders.length] ?? "no_winner"}`, values)
   const lines = [element("p", "winner", winner), result.is_proved ? element("p", "good", t("poll.complete")) : element("p", "bad", t("notary.incomplete"))]
+  if (result.doubts_could_decide) lines.push(element("p", "bad", t("notary.doubts_accepted")))
   for (const [host, ms] of Object.entries(result.clocks)) {
     lines.push(element("p", "bad", t("desk.clock", { host, seconds: Math.round(Math.abs(ms) / 100) / 10 })))
   }
@@ -121,6 +126,7 @@ function proof(result) {
     ...(uncounted.length ? [element("b", "", t("notary.uncounted")), ...uncounted] : []),
     element("b", "", t("notary.evidence")),
     ...result.compared.map(english),
+    ...(result.doubts ? [element("p", "", t(result.doubts_could_decide ? "notary.doubts_accepted" : "notary.doubts_harmless")), english(result.doubts)] : []),
     element("p", "", t("notary.digest")),
     element("code", "", result.ballots_sha256),
   ]
@@ -130,15 +136,15 @@ function proof(result) {
 function marks(poll, time) {
   const labels = {
     opened: t(poll.state === "unopened" ? "desk.opens" : "notary.opened"),
-    closed: t(["closed", "final"].includes(poll.state) ? "notary.closed" : "desk.closes"),
+    closed: t(["closed", "final", "rehearsed"].includes(poll.state) ? "notary.closed" : "desk.closes"),
   }
   return ["opened", "closed"]
     .filter((kind) => poll[kind])
     .map((kind) => element("p", "soft", `${labels[kind]} ${time(poll[kind].at_ms, { timeStyle: "medium" })} · ${poll[kind].by}`))
 }
 
-function button(data, label, isEnabled) {
-  const made = element("button", data.action && data.action !== "again" ? "main" : "", label)
+function button(data, label, isEnabled, isMain = false) {
+  const made = element("button", isMain ? "main" : "", label)
   Object.assign(made.dataset, data)
   made.disabled = !isEnabled
   return made
