@@ -250,6 +250,7 @@ def test_a_show_is_deleted_and_then_all_data_is_lost(walk: Walk) -> None:
     assert_shown(LOSS_PAGE, printed, "FOLDER/backup.key")
     closed_ms = walk.reader.json(f"primetime poll close {KEPT_SHOW} final --yes")["closed_ms"]
     walk.closed_at = datetime.fromtimestamp(closed_ms / 1000, UTC).isoformat()
+    walk.reader.run(f"primetime poll close {DELETED_SHOW} final --yes")  # its vote has put it on air
     with steps.editing(walk.reader) as topology:
         topology["shows"].remove(DELETED_SHOW)
     walk.reader.run("primetime converge", f"primetime show delete {DELETED_SHOW} --yes")
@@ -269,9 +270,10 @@ def follow_differences(walk: Walk, printed: str) -> None:
     commands = re.findall(r"(?m)^not as before: .*? with (primetime [^,\n]+)", printed)
     set_key, close, *rebuilds = commands
     assert ready_lines(walk)["secrets"]["state"] == "failed"
+    walk.reader.run(f"{close.replace('TIME', walk.closed_at)} --yes")  # first, because it is on air
     walk.reader.run(f"{set_key} <~/safe/secrets/{TOKEN_KEY}", "primetime converge")
     assert ready_lines(walk)["secrets"]["state"] == "passed"
-    walk.reader.run(f"{close.replace('TIME', walk.closed_at)} --yes", *rebuilds)
+    walk.reader.run(*rebuilds)
     assert {command.split()[-1] for command in rebuilds} >= {"quiz", KEPT_SHOW}
 
 

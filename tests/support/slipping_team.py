@@ -77,8 +77,8 @@ class TeamWalk(ABC):
         strict = {"operators": operators, "protect_data": True, "shows": [*self.data["shows"], "final"]}
         (self.current / FILE).write_text(yaml.safe_dump(self.data | (strict if self.is_strict else {})))
 
-    def apply(self):
-        return "".join(self.must(self.current, line) for line in self.applying)
+    def apply(self, options=""):
+        return "".join(self.must(self.current, f"{line} {options}".strip()) for line in self.applying)
 
     def attempt(self, clone):
         """Type the commands, whatever each one answers."""
@@ -112,13 +112,13 @@ class TeamWalk(ABC):
         self.must(self.behind, "roll --yes --back")
 
     def loosen_after_a_rebase(self):
-        """The colleague catches up, and takes the change back on purpose. That needs no option."""
+        """The colleague catches up, and takes the change back on purpose. Only the key needs an answer."""
         git(self.behind, "pull", "--rebase", str(self.current), "main")
         self.current, self.behind, self.is_strict = self.behind, self.current, False
         self.write()
         if self.draw.random() < 0.5:
             commit(self.current)
-        output = self.apply()
+        output = self.apply("--accept readmitted-key")
         sentences = ("key of former is admitted", "protect_data is now off")
         self.faults += [f"not printed: {sentence}" for sentence in sentences if sentence not in output]
         commit(self.current)
