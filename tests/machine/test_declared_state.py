@@ -150,7 +150,7 @@ def project(converged):
 
 
 def declare(project, kiosk=(), **changes):
-    project.write("roles/kiosk/deploy.py", "\n".join([idioms.HEAD, *kiosk]))
+    project.write("roles/kiosk/deploy.py", "\n".join([idioms.HEAD, "server.shell([])", *kiosk]))
     project.write("wanted.json", json.dumps(USUAL | changes))
 
 
@@ -250,7 +250,9 @@ def with_site(name, text, handler=idioms.RELOAD):
     ]
 
 
-@pytest.mark.parametrize("handler", [idioms.RELOAD, "systemd.service('kiosk', restarted=changes[0].changed)"])
+@pytest.mark.parametrize(
+    "handler", [idioms.RELOAD, "systemd.service('kiosk', restarted=changes[0].changed)"], ids=["reload", "restart"]
+)
 def test_a_renamed_file_goes_in_the_trial_of_its_successor_and_comes_back_with_it(project, handler):
     look = "cd /etc/kiosk; find . ! -type d -printf '%p %l\\n' | sort; cat /run/kiosk.loaded; systemctl is-active kiosk"
     converge(project, kiosk=with_site("news", "site", handler))
