@@ -112,12 +112,13 @@ def read_on_air(pages: Sequence[Mapping[str, float]]) -> list[PollGain]:
     """
     on_air = set[tuple[str, str]]()
     for page in pages:
-        for name, votes in page.items():
-            if match := re.match(_OPEN + _POLL, name):
-                voted_s = page.get(name.replace(_OPEN, _LAST_VOTE, 1))
-                is_recent = votes > 0 if voted_s is None else page[_CLOCKS[0]] - voted_s < ON_AIR_S
-                if is_recent:
-                    on_air.add(_key(match))
+        for name, value in page.items():
+            if match := re.match(_LAST_VOTE + _POLL, name):
+                is_recent = page[_CLOCKS[0]] - value < ON_AIR_S
+            elif match := re.match(_OPEN + _POLL, name):
+                is_recent = value > 0 and name.replace(_OPEN, _LAST_VOTE, 1) not in page
+            if match and is_recent:
+                on_air.add(_key(match))
     return [PollGain(*key) for key in sorted(on_air)]
 
 

@@ -257,10 +257,11 @@ class Publisher:
             yield f"unopened\t{name}\t{sum(votes.values())}\t{until_ms}\n"
 
     def _last_vote_lines(self, now_ms: int) -> Iterator[str]:
-        """Yield a line for each open poll that may have votes. Those that this host has not seen follow the opening."""
+        """Yield a line for each open poll that may have real votes. Unseen ones count as of the opening."""
         for poll in self._polls:
             reading = self._reading_of(poll)
-            if poll.state(now_ms) == "open" and (not reading or reading.gap or any(reading.votes.values())):
+            takes_votes = poll.state(now_ms) in ("open", "closing") and not poll.is_rehearsal
+            if takes_votes and (not reading or reading.gap or any(reading.votes.values())):
                 voted_ms = max(self._gained_ms.get((poll.show, poll.name), 0), poll.opened_ms or 0)
                 yield last_votes.format_line(poll.show, poll.name, voted_ms)
 

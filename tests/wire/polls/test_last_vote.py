@@ -49,6 +49,12 @@ def test_each_vote_starts_the_ten_minutes_again_and_a_restart_keeps_them(studio)
         return bool(polls), live_polls.is_any_on_air(nginx.spool, at_s)
 
     nginx = studio.members["collector-1"]
+    studio.poll("open", "--rehearsal")
+    studio.vote(crew="a")
+    studio.ship()
+    await_report(0)
+    assert judge(time.time()) == (False, False)
+
     studio.poll("open")
     shipper = Shipper(nginx.spool, studio.hbase, studio.server)
     shipper.publish()
@@ -61,10 +67,20 @@ def test_each_vote_starts_the_ten_minutes_again_and_a_restart_keeps_them(studio)
     await_report(changed_s)
     assert (judge(changed_s + 599), judge(changed_s + 601)) == ((True, True), (False, False))
 
-    studio.poll("close")
+    studio.poll("close", "--grace", "5m")
     shipper.publish()
-    await_report(None)
-    assert judge(changed_s) == (False, False)
+    wait_for(lambda: "open_poll_votes" not in str(read_page(nginx)), "the grace period")
+    assert judge(changed_s) == (True, True)
+
+
+def test_a_closed_poll_is_off_air_at_once(studio):
+    studio.poll("open")
+    studio.vote(ann="a")
+    studio.ship()
+    assert live_polls.is_any_on_air(studio.members["collector-1"].spool, time.time())
+    studio.poll("close")
+    studio.ship()
+    assert not live_polls.is_any_on_air(studio.members["collector-1"].spool, time.time())
 
 
 @pytest.mark.parametrize(("show", "is_on_air"), [("quiz", True), ("drill", False)])

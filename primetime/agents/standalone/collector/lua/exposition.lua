@@ -67,16 +67,21 @@ local function open_polls(lines, open)
     if #open == 0 then return end
     family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.")
     for _, poll in ipairs(open) do sample(lines, ("open_poll_votes{%s}"):format(poll_labels(poll)), poll.votes) end
-    family(lines, "last_vote_timestamp_seconds", "gauge", "When each open poll got its last vote; 0 without any.")
-    for _, poll in ipairs(open) do
-        sample(lines, ("last_vote_timestamp_seconds{%s}"):format(poll_labels(poll)), poll.voted_ms / 1000)
-    end
     family(lines, "refused_votes_total", "counter", "Batches with a vote for an open poll that got a 400.")
     for _, poll in ipairs(open) do
         for _, reason in ipairs(outcomes.INVALID) do
             local name = ('refused_votes_total{%s,reason="%s"}'):format(poll_labels(poll), reason)
             sample(lines, name, get(outcomes.votes_key(poll, reason)))
         end
+    end
+end
+
+local function last_votes(lines)
+    local voted = polls.last_votes()
+    if #voted == 0 then return end
+    family(lines, "last_vote_timestamp_seconds", "gauge", "When each open poll got its last vote; 0 without any.")
+    for _, poll in ipairs(voted) do
+        sample(lines, ("last_vote_timestamp_seconds{%s}"):format(poll_labels(poll)), poll.voted_ms / 1000)
     end
 end
 
@@ -195,6 +200,7 @@ function M.get()
     invalid_requests(lines)
     local open = polls.open()
     open_polls(lines, open)
+    last_votes(lines)
     unopened_polls(lines)
     count_gaps(lines)
     declared_shows(lines, open)

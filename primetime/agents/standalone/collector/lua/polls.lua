@@ -56,19 +56,29 @@ function M.start()
     assert(ngx.timer.every(EVERY_S, read))
 end
 
--- Returns { show, name, votes, voted_ms } of each open poll. The name is percent-encoded. Without Redis, the votes are
--- "NaN". Before the first vote, the time of the last one is 0.
+local function is_open(poll)
+    return poll.whole.rest:find('"state":"open","final":false', 1, true)
+end
+
+-- Returns { show, name, votes } of each open poll. The name is percent-encoded. Without Redis, the votes are "NaN".
 function M.open()
     local found = {}
     for _, poll in pairs(polls) do
-        if poll.whole.rest:find('"state":"open","final":false', 1, true) then
+        if is_open(poll) then
             local counts, votes = poll.whole.rest:match(',"votes":({.*})}$'), 0
             for count in (counts or ""):gsub("\\.", ""):gmatch('":(%d+)[,}]') do votes = votes + tonumber(count) end
-            found[#found + 1] = {
-                show = poll.show, name = poll.name, votes = counts and votes or "NaN",
-                voted_ms = voted_ms[poll.show .. "\t" .. poll.name] or 0,
-            }
+            found[#found + 1] = { show = poll.show, name = poll.name, votes = counts and votes or "NaN" }
         end
+    end
+    return found
+end
+
+-- Returns { show, name, voted_ms } of each poll that is open or in its grace period. The time is 0 without real votes.
+function M.last_votes()
+    local found = {}
+    for _, poll in pairs(polls) do
+        local at_ms = voted_ms[poll.show .. "\t" .. poll.name] or is_open(poll) and 0
+        if at_ms then found[#found + 1] = { show = poll.show, name = poll.name, voted_ms = at_ms } end
     end
     return found
 end
