@@ -136,8 +136,11 @@ def pending(inventory: Inventory, positions: Mapping[str, str]) -> Iterator[tupl
 @on_controller
 def received_in(inventory: Inventory, node: str, periods: Sequence[tuple[int, int]]) -> list[bytes]:
     """The digests of the events of these times that are still in a collector's spool. Raises PrimetimeError."""
-    events = _pending_on(inventory, node, {})
-    return [digest for digest, at_ms in events if any(start <= at_ms < end for start, end in periods)]
+    digests = []
+    for digest, received_ms in _pending_on(inventory, node, {}):
+        if any(start <= received_ms < end for start, end in periods):
+            digests.append(digest)
+    return digests
 
 
 def _pending_on(inventory: Inventory, node: str, positions: Mapping[str, str]) -> Iterator[tuple[bytes, int]]:

@@ -25,6 +25,7 @@ _SAMPLE = re.compile(
 )
 _UNOPENED = re.compile(r"primetime_collector_unopened_poll_votes" + _POLL)
 _OPEN, _LAST_VOTE = "primetime_collector_open_poll_votes", "primetime_collector_last_vote_timestamp_seconds"
+_REHEARSAL = re.compile(r"primetime_collector_open_poll_rehearsal" + _POLL)
 _GAP = re.compile(r"primetime_collector_poll_count_gap" + _POLL)
 _CLOCKS = ("primetime_collector_report_timestamp_seconds", "primetime_shipper_report_timestamp_seconds")
 
@@ -52,10 +53,11 @@ class PollGain:
     missed: dict[str, int] = field(default_factory=dict)
     faulty: dict[str, int] = field(default_factory=dict)  # since the opening
     seconds: float = WINDOW_S  # in which it had the gain
+    is_rehearsal: bool = False
 
     @property
     def name(self) -> str:
-        return f"poll {visible(self.poll)} of {self.show}"
+        return f"poll {visible(self.poll)} of {self.show}{' (a rehearsal)' if self.is_rehearsal else ''}"
 
     def describe(self) -> str:
         if self.votes is None:
@@ -72,6 +74,10 @@ def read(readings: Sequence[Reading]) -> list[PollGain]:
     samples = list(_samples(readings))
     counted = Counter[tuple[str, str]]()
     polls = {key: PollGain(*key) for key, outcome, *_ in samples if not outcome}
+    for _, page in readings:
+        for match in filter(None, map(_REHEARSAL.match, page)):
+            if _key(match) in polls:
+                polls[_key(match)].is_rehearsal = True
     for key, outcome, total, added, seconds in samples:
         poll = polls.get(key)
         if not poll or isnan(total + added):

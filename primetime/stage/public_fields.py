@@ -38,7 +38,7 @@ PUBLIC = _fields(
         marks=_fields("from_s to_s kind", "text"),
     ),
     room=_fields(
-        "show poll question state opened_ms votes total takes_votes is_demo is_complete",
+        "show poll question state rehearsal opened_ms votes total takes_votes is_demo is_complete",
         choices=_fields("choice label"),
     ),
     last_burst=_fields("sent opened_ms accepted seconds stored repeats"),

@@ -189,7 +189,7 @@ class Room:
             reader.start_if_due()
         recorded = parse_polls(self._from_redis | self._from_hbase)
         polls = [recorded.get((self.show, name)) or Poll(self.show, name, spec) for name, spec in self.specs.items()]
-        return [self._written.get(poll.name, poll) for poll in polls]
+        return [self._written.get(poll.name, poll).current(now_ms()) for poll in polls]
 
     def _read_redis(self, client: redis.Redis) -> None:
         self._from_redis = in_redis.read(client, self.show)

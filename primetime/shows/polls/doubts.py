@@ -214,7 +214,8 @@ def _conclude(count: Count, effect: _Effect, doubts: Sequence[Doubt]) -> Judgeme
     causes = [doubt.cause for doubt in doubts if doubt.cause]
     if not effect.kinds:
         return Judgement(f"{', and '.join(causes)}, which concerns no vote" if causes else "")
-    kinds = " and ".join(kind for kind in KINDS if kind in effect.kinds)
+    *others, last = (kind for kind in KINDS if kind in effect.kinds)
+    kinds = f"{', '.join(others)} and {last}" if others else last
     numbers = ", ".join(filter(None, (by_choice(effect.gains), by_choice(effect.losses, "against"))))
     sentence = f"{kinds} votes {'could' if could_decide else 'cannot'} change the winner ({numbers})"
     return Judgement("; ".join([sentence, *causes]), could_decide, effect.kinds)

@@ -32,7 +32,8 @@ def find_digests(
     summaries = read_summaries(hbase, poll, ledger.stored_counts(hbase))
     if summaries is None:
         return None
-    elsewhere = {spool for other, spools in shipped.spools.items() if other != node for spool in spools}
+    others = [spools for other, spools in shipped.spools.items() if other != node]
+    elsewhere = set[str]().union(*others)
     lists = {}
     for origin, summary in summaries.items():
         overlaps = any(summary.first_ms < end and start <= summary.last_ms for start, end in periods)

@@ -81,7 +81,8 @@ class Stores:
         """
         windows = {}
         for poll in parse_polls(self.records).values():
-            if rounds := [each for each in poll.rounds if counted.is_rehearsal or not each.is_rehearsal]:
+            rounds = [each for each in poll.rounds if counted.is_rehearsal or not each.is_rehearsal]
+            if rounds:
                 windows[poll.name] = [each.window for each in rounds]
         runs_beside = lru_cache(1024)(partial(self._runs_beside, counted))
 

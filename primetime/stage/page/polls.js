@@ -37,8 +37,9 @@ function reachOf(now) {
 }
 
 // A view has a title, a state, and rows of [label, votes]. Secret votes are null, and only their total is known.
-function roomView({ poll, question, choices, votes, total, state, takes_votes, is_complete }, now) {
-  return { title: question || pollName({ name: poll }, now), state: state === "unopened" && takes_votes === false ? "soon" : state, total, is_complete, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
+function roomView({ poll, question, choices, votes, total, state, takes_votes, is_complete, rehearsal }, now) {
+  const title = (rehearsal ? `${t("poll.rehearsal")} · ` : "") + (question || pollName({ name: poll }, now))
+  return { title, state: state === "unopened" && takes_votes === false ? "soon" : state, total, is_complete, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
 }
 
 function liveView(poll, now, isOpen = false) {

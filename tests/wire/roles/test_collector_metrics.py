@@ -10,6 +10,7 @@ from primetime.agents.shipper.poll_publisher import answer_line
 from primetime.core.poll_spec import PollSpec
 from primetime.core.viewer_tokens import sign_token
 from primetime.rehearsal.show_names import CHECK
+from primetime.shows import poll_gains
 from primetime.storage.polls.records import Mark, Poll
 from primetime.storage.spool.directory import ANSWERS_FILE
 from primetime.storage.tables import probe
@@ -217,6 +218,18 @@ def test_invalid_requests_are_counted_by_reason_and_open_polls_have_their_votes(
         label = r"Größe \"a\\b\" 5%41+\n" + "\u2028"
         found = wait_until_told(server, expected | {f'open_poll_votes{{show="quiz",poll="{label}"}}': 5})
         assert sum(name.startswith("open_poll_votes") for name in found) == 1
+
+
+def test_status_marks_an_open_rehearsal() -> None:
+    spec = PollSpec({"a": ""})
+    openings = {"final": Mark(1, spec, rehearsal=True), "semi": Mark(1, spec)}
+    polls = [Poll("quiz", name, spec, mark, marks=(("opened", mark),)) for name, mark in openings.items()]
+    with collector() as server:
+        (server.spool / ANSWERS_FILE).write_text("".join(answer_line(poll, {"a": 2}, 1, 9) for poll in polls))
+        found = wait_until_told(server, {'open_poll_rehearsal{show="quiz",poll="final"}': 1})
+    page = {f"primetime_collector_{name}": value for name, value in found.items()}
+    names = [poll.name for poll in poll_gains.read([(page, page)])]
+    assert names == ["poll final of quiz (a rehearsal)", "poll semi of quiz"]
 
 
 def test_refusals_are_counted_for_declared_shows_and_open_polls_without_the_own_checks() -> None:

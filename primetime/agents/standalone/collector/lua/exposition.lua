@@ -67,6 +67,10 @@ local function open_polls(lines, open)
     if #open == 0 then return end
     family(lines, "open_poll_votes", "gauge", "Live votes of each poll that is open.")
     for _, poll in ipairs(open) do sample(lines, ("open_poll_votes{%s}"):format(poll_labels(poll)), poll.votes) end
+    family(lines, "open_poll_rehearsal", "gauge", "1 for each open poll whose round is a rehearsal.")
+    for _, poll in ipairs(open) do
+        if poll.is_rehearsal then sample(lines, ("open_poll_rehearsal{%s}"):format(poll_labels(poll)), 1) end
+    end
     family(lines, "refused_votes_total", "counter", "Batches with a vote for an open poll that got a 400.")
     for _, poll in ipairs(open) do
         for _, reason in ipairs(outcomes.INVALID) do

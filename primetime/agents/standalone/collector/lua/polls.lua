@@ -60,14 +60,18 @@ local function is_open(poll)
     return poll.whole.rest:find('"state":"open","final":false', 1, true)
 end
 
--- Returns { show, name, votes } of each open poll. The name is percent-encoded. Without Redis, the votes are "NaN".
+-- Returns { show, name, votes, is_rehearsal } of each open poll. The name is percent-encoded. Without Redis, the votes
+-- are "NaN".
 function M.open()
     local found = {}
     for _, poll in pairs(polls) do
         if is_open(poll) then
             local counts, votes = poll.whole.rest:match(',"votes":({.*})}$'), 0
             for count in (counts or ""):gsub("\\.", ""):gmatch('":(%d+)[,}]') do votes = votes + tonumber(count) end
-            found[#found + 1] = { show = poll.show, name = poll.name, votes = counts and votes or "NaN" }
+            found[#found + 1] = {
+                show = poll.show, name = poll.name, votes = counts and votes or "NaN",
+                is_rehearsal = poll.whole.rest:find('"final":false,"rehearsal":true', 1, true) ~= nil,
+            }
         end
     end
     return found
