@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 import msgspec
@@ -209,17 +210,18 @@ class Poll:
         return Window(*times, frozenset(spec.choices), spec.votes_per_viewer, *rounds)
 
     def _first_round(self) -> int:
-        """An opening that is set into the time of an earlier round takes over the votes that phones cast there."""
-        for earlier in self.earlier:
-            closed = earlier.closed
-            if not (self.opened_ms and closed):
-                continue
-            is_set_back = self.opened_ms < closed.given_ms  # phones have seen that round until its closing was given
-            if earlier.is_rehearsal:  # only by the opening that has closed it, which asks first
-                is_set_back = is_set_back and self.opened_ms == closed.at_ms
-            if is_set_back or self.opened_ms < closed.at_ms:
-                return earlier.round
-        return self.round
+        """An opening that is set into the time of earlier rounds takes over the votes that phones cast there."""
+        taken_over = list(takewhile(self._reaches_into, reversed(self.earlier)))
+        return taken_over[-1].round if taken_over else self.round
+
+    def _reaches_into(self, earlier: Poll) -> bool:
+        closed = earlier.closed
+        if not (self.opened_ms and closed):
+            return False
+        was_still_shown = self.opened_ms < closed.given_ms  # phones see a round until its closing is given
+        if earlier.is_rehearsal:  # only the opening that has closed it has asked about its votes
+            was_still_shown = was_still_shown and self.opened_ms == closed.at_ms
+        return was_still_shown or self.opened_ms < closed.at_ms
 
     def state(self, now_ms: int) -> str:
         if self.result:

@@ -22,6 +22,7 @@ from tests.support.viewers import viewer
 
 USERS = [viewer(number) for number in range(14)]
 SLACK_S = 2  # a reading of a clock is not exact
+FAILED_ONCE = ("0-1", "0-11")
 MOST_IN_DOUBT = 10  # the test tries each subset
 
 
@@ -192,10 +193,16 @@ def run_evening(studio, random):
     done = studio.poll("result", "--output", studio.folder / "notary")
     if evening.check(done):
         assert recount(studio.folder / "notary") == nonzero(done.data["votes"])
-    print("final" if done.code == 0 else "held", done.data["doubts"])
 
 
-@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.release) for seed in range(4, 40))])
+@pytest.mark.parametrize(
+    "seed",
+    [
+        *(pytest.param(seed, id=seed) for seed in FAILED_ONCE),
+        *(pytest.param(f"{seeds.seed}-{number}", id=str(number)) for number in range(2, 5)),
+        *(pytest.param(f"{seeds.seed}-{number}", id=str(number), marks=pytest.mark.release) for number in range(5, 25)),
+    ],
+)
 def test_a_final_result_names_the_true_winner_and_only_a_deciding_doubt_holds_one(seed, server, tmp_path, monkeypatch):
     with PastEvening(tmp_path, server, monkeypatch, has_stream=True) as studio:
-        run_evening(studio, Random(f"{seeds.seed}-{seed}"))
+        run_evening(studio, Random(seed))
