@@ -47,7 +47,7 @@ def program(generator):
         "os.path.join('{}', 'kiosk-tool')",
         "str(Path('{}', 'kiosk-tool'))",
     ]
-    dest = generator.choice(spellings).format(folder)
+    dest = generator.choice(spellings).format(folder).replace("'$/bin'", "'$/bin/'")  # pyinfra takes no link for it
     return some(generator, [f"files.put(src='kiosk-tool', dest={dest}, mode='755')"])
 
 

@@ -27,11 +27,13 @@ CRON_JOB = "cron"
 EDIT = "edit"  # of a file. It is never undone
 GRANT = "grant"  # a key or sudo rule that an edit has written. It stays too
 LOGIN = "login"  # an account, which stays too
+LINES = (LINE, KEY)
 OF_USERS = (CRON_JOB, LOGIN)
 # The verdicts on an item that is no longer declared. Any other is the reason for which it stays.
 GOES = "goes"
 IS_GONE = "is gone"
 LINK_TO = "link to "  # begins the proof of a link
+NO_FILE = "other"  # the proof of a folder
 _BLOCK = (b"# BEGIN primetime", b"# END primetime")  # around the lines of the role `base`
 
 
@@ -127,7 +129,7 @@ def judge(item: Item) -> str:
     """The verdict on an item that is no longer declared."""
     present = observe(item)
     backup = _find_backup(item) if item["kind"] == FILE else None
-    is_folder = present == "other" and bool(item["proof"])
+    is_folder = present == NO_FILE and bool(item["proof"])
     if not present or is_folder or (backup and present == _fingerprint(backup)):
         return IS_GONE
     if item["kind"] in (EDIT, GRANT, LOGIN):
@@ -160,6 +162,11 @@ def remove(item: Item) -> None:
         new.replace(item["place"])
     else:
         Path(item["place"]).unlink()
+
+
+def find_successor(item: Item) -> Path | None:
+    """The file whose content the place of a withdrawn file is going to have, if there is one."""
+    return _find_backup(item) if judge(item) == GOES else Path(item["place"])
 
 
 def forget(item: Item, claims: Claims) -> None:

@@ -93,11 +93,11 @@ def survey(
 
 
 def clear(keys: Sequence[str], place: str) -> None:
-    """Remove items that are in the way of the operation for `place`, and a folder there that they leave empty."""
+    """Remove items that are in the way of the operation for `place`, and an empty folder there."""
     items = _list_removable(keys)
     if failures := list(_remove(items, ())):
         sys.exit("\n".join(failures))
-    if any(item["place"].startswith(f"{place}/") for item in items):
+    if not keys or any(item["place"].startswith(f"{place}/") for item in items):
         kept_files.remove_empty_folders(Path(place))
 
 
@@ -163,13 +163,15 @@ def _is_finished(item: Item, claims: item_states.Claims) -> bool:
 
 
 def _matches(item: Item, pattern: Sequence[str]) -> bool:
-    is_line = item["kind"] in (item_states.LINE, item_states.KEY)
+    is_line = item["kind"] in item_states.LINES
     return is_line and bool(subprocess.run(["grep", *pattern], input=item["text"].encode(), capture_output=True).stdout)
 
 
 def _with_declared(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -> dict[str, Item]:
     items = dict(recorded)
     new_files = {item["place"] for item in recorded.values() if item.get("is_in_new_file")}
+    withdrawn = [item for key, item in recorded.items() if key not in declared]
+    withdrawn_files = {item["place"]: item for item in withdrawn if item["kind"] == item_states.FILE}
     for key, item in declared.items():
         if earlier := recorded.get(key):
             items[key] = {**earlier, **item, "proof": earlier["proof"]}
@@ -177,11 +179,24 @@ def _with_declared(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -
             items[key]["answers"] = earlier.get("answers", item["answers"])
             items[key]["readers"] = {**earlier["readers"], **item["readers"]}  # `changed` hides an idle restart
             continue
-        items[key] = {**item, "is_own": not item_states.observe(item) if item["is_own"] is None else item["is_own"]}
-        is_line = item["kind"] in (item_states.LINE, item_states.KEY)
-        if is_line and (item["place"] in new_files or not Path(item["place"]).exists()):
+        items[key] = _as_new(item, withdrawn_files.get(item["place"]))
+        if item["place"] in new_files and item["kind"] in item_states.LINES:
             items[key]["is_in_new_file"] = True
     return items
+
+
+def _as_new(item: Item, withdrawn_file: Item | None) -> Item:
+    """The item as it is first recorded. A line is not in its place yet if the whole file is about to go."""
+    new = item.copy()
+    if item["kind"] in item_states.LINES:
+        path = item_states.find_successor(withdrawn_file) if withdrawn_file else Path(item["place"])
+        new["is_in_new_file"] = not (path and path.exists())
+        was_there = bool(path and item_states.observe({**item, "place": str(path)}))
+    else:
+        was_there = item_states.observe(item) not in ("", item_states.NO_FILE)
+    if new["is_own"] is None:
+        new["is_own"] = not was_there
+    return new
 
 
 def _list_removable(keys: Sequence[str]) -> list[Item]:

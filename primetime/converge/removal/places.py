@@ -29,7 +29,7 @@ class Places:
         self._claims = claims
         paths = {*recorded, *(claim.path for claim in claims)}
         paths |= {posixpath.join(claim.path, claim.name) for claim in claims if claim.name}
-        located: Located = {"now": {}, "declared": {}, "backups": []}
+        located: Located = {"now": {}, "declared": {}, "backups": [], "empty_folders": []}
         if paths:
             located = host_programs.call(
                 places_on_host,
@@ -43,6 +43,7 @@ class Places:
         self._now = {path: Place(*place) for path, place in located["now"].items()}
         self._declared = {path: Place(*place) for path, place in located["declared"].items()}
         self._backups = located["backups"]
+        self.empty_folders = set(located["empty_folders"])  # where a link is declared
         self._own_links = [self.of_item(item) for item in own_links]
         self._claims_by_place = defaultdict[str, list[Claim]](list)
         for claim in claims:

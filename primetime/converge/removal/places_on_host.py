@@ -27,6 +27,7 @@ class Located(TypedDict):
     now: dict[str, Place]
     declared: dict[str, Place]
     backups: list[str]
+    empty_folders: list[str]  # in the places of declared links
 
 
 def locate(paths: Sequence[str], links: Sequence[Sequence[str]], own_links: Mapping[str, str], backups: str) -> Located:
@@ -39,6 +40,7 @@ def locate(paths: Sequence[str], links: Sequence[Sequence[str]], own_links: Mapp
         "now": {path: resolve(path) for path in (*paths, *copies)},
         "declared": {path: resolve(path, targets) for path in paths},
         "backups": copies,
+        "empty_folders": [place for place, target in targets.items() if target and _is_empty_folder(place)],
     }
 
 
@@ -66,6 +68,11 @@ def list_files(top: str) -> list[str]:
 
 def read_link(path: str) -> str:
     return str(Path(path).readlink()) if os.path.islink(path) else ""  # noqa: PTH114 (it raises no error)
+
+
+def _is_empty_folder(path: str) -> bool:
+    is_folder = not read_link(path) and resolve(path).name == path and Path(path).is_dir()
+    return is_folder and all(each.is_dir() and not each.is_symlink() for each in Path(path).rglob("*"))
 
 
 def _follow(path: Path, targets: Mapping[str, str]) -> Path:

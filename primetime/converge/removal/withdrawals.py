@@ -138,6 +138,7 @@ class Withdrawals:
         own = [item for item in self._stored.values() if item["is_own"]]
         places = {item["place"] for item in own if item["kind"] == FILE or item.get("is_in_new_file")}
         places |= {str(folder) for place in places for folder in PurePosixPath(place).parents}
+        places |= self._places.empty_folders
         files = [thing for _, thing in things if thing.kind == FILE]
         paths = [each.path for each in files if each.place in places or self._places.is_behind_own_link(each.place)]
         return replace(self.before, roles={**self.before.roles, "": Resources(paths=tuple(paths))})
@@ -230,6 +231,9 @@ class Withdrawals:
         early = early_removal.EarlyRemoval(self._state, self._host)
         own_claims = [claim for claim in self._claims if claim.op_hash in self._state.declared_at]
         in_the_way = defaultdict[tuple[str, str], dict[str, Item]](dict)
+        for claim in own_claims:  # an earlier removal may have left the folder
+            if claim.shape == Shape.LINK and self._places.of_claim(claim) in self._places.empty_folders:
+                in_the_way[claim.op_hash, self._places.of_claim(claim)] = {}
         others = {}
         for key, item in going.items():
             for claim in own_claims:

@@ -416,15 +416,16 @@ def owner():
     return f"{os.getuid()}:{os.getgid()}"
 
 
-@pytest.mark.parametrize("seed", [seeds.seed, *os.environ.get("IDIOM_SEEDS", "1 2").split()])
+@pytest.mark.parametrize("seed", [seeds.seed, *os.environ.get("IDIOM_SEEDS", "2 7 16").split()])
 def test_after_any_edits_the_host_equals_a_new_one(host, seed, tmp_path, monkeypatch):
     generator = random.Random(seed)
     for _ in range(3):
         lines = idioms.draw(generator, idioms.IN_A_FOLDER, "$")
-        host.converge(*lines)
+        print("version:", *lines, sep="\n  ")
+        print("stays:", host.converge(*lines))
     edited = host.look()
     host.converge(*lines)
-    assert (host.changes, host.open_access, host.look()) == ([], [], edited), "\n".join(lines)
+    assert host.changes == [] and host.open_access == [] and host.look() == edited
     new = Host(host.project, tmp_path / "new", monkeypatch)
     new.converge(*lines)
-    assert edited == new.look(), "\n".join(lines)
+    assert edited == new.look()
