@@ -43,13 +43,11 @@ def _describe(place: str, noun: str, name: str, known: frozenset[str], may_be_ne
 
 
 def _list_size_paths(source: Source) -> Iterator[_Path]:
-    if source.data.get("provider") != "ec2":
-        return
     for name, group in source.data["groups"].items():
         path = ("groups", name, "size")
-        if isinstance(group["size"], list):
+        if isinstance(group.get("size"), list):
             yield from ((*path, index) for index in range(len(group["size"])))
-        else:
+        elif "size" in group:
             yield path
 
 
