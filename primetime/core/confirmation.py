@@ -24,7 +24,7 @@ class Answer(StrEnum):
     NO_DEMO = "no-demo"  # a cluster that is reset or expires like one
     OTHER_FILE = "other-file"  # has created the local cluster
     READMITTED_KEY = "readmitted-key"  # an operator's revoked one
-    UNDONE_EDIT = "undone-edit"  # a colleague's, which was applied without a commit
+    UNDONE_EDIT = "undone-edit"  # a colleague's, applied without a commit, or perhaps changed before its squash
     UNLISTED_BACKUPS = "unlisted-backups"  # in an earlier place, which erasures then miss
 
     @property
