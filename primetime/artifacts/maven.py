@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shlex
@@ -16,6 +17,7 @@ from urllib.request import getproxies
 
 from primetime.artifacts import programs
 from primetime.core.errors import PrimetimeError
+from primetime.core.files import write_text
 from primetime.core.progress import Progress
 from primetime.core.tool_environment import JAVA_OPTIONS
 
@@ -33,6 +35,7 @@ _QUICK = (
 # Of the user's options, Maven gets only properties and files of settings, which name mirrors, proxies and certificates.
 _PROPERTY = re.compile(r"""(?<!\S)-D(?:"[^"]*"|'[^']*'|\S)+""")
 _SETTINGS = re.compile(r"(?<!\S)(?:-g?s ?|--(?:global-)?settings[ =]|-D)\S+")
+_INHERITED = "inherited.options"
 _STORE_PASSWORD = "changeit"  # Java's default; the store has only public certificates
 
 
@@ -44,14 +47,14 @@ def is_available() -> bool:
 def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
     """Return Maven's command line for the folder `scratch`. Raises PrimetimeError."""
     (scratch / "optimized.json").write_text(_OPTIMIZED)
-    inherited = _PROPERTY.findall(" ".join(os.environ.get(name, "") for name in (*JAVA_OPTIONS, "MAVEN_OPTS")))
+    _write_inherited_properties(scratch / _INHERITED)
     arguments = " ".join(_SETTINGS.findall(os.environ.get("MAVEN_ARGS", ""))).split()
     if shutil.which("mvn"):
         has_java = Path(os.environ.get("JAVA_HOME", ""), "bin/java").exists()
         return [
             "env",
             *(() if has_java else ("-u", "JAVA_HOME")),
-            f"MAVEN_OPTS={' '.join([*_QUICK, *inherited])}",
+            f"MAVEN_OPTS={' '.join([*_QUICK, f'@{_INHERITED}'])}",
             "mvn",
             *arguments,
         ]
@@ -73,11 +76,18 @@ def command(scratch: Path, progress: Progress = lambda _: None) -> list[str]:
     return [
         *(str(folder / "bin/java"), *_QUICK, "-XX:-UsePerfData"),
         *(f"-D{name}={value}" for name, value in properties.items()),
-        *shlex.split(" ".join(inherited)),
+        f"@{_INHERITED}",
         *("-cp", f"{home}/boot/*", "org.codehaus.plexus.classworlds.launcher.Launcher"),
         *(["--global-settings", str(_GLOBAL_SETTINGS)] if _GLOBAL_SETTINGS.is_file() else []),
         *arguments,
     ]
+
+
+def _write_inherited_properties(file: Path) -> None:
+    """Java reads them from a file of arguments, because they may have a proxy's password."""
+    given = " ".join(os.environ.get(name, "") for name in (*JAVA_OPTIONS, "MAVEN_OPTS"))
+    properties = shlex.split(" ".join(_PROPERTY.findall(given)))
+    write_text(file, "".join(f"{json.dumps(each, ensure_ascii=False)}\n" for each in properties), mode=0o600)
 
 
 def authorities() -> list[bytes]:

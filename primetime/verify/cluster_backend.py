@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import subprocess
 import tempfile
@@ -14,7 +15,7 @@ from urllib.parse import unquote
 import pytest
 from testinfra.backend.base import BaseBackend, CommandResult
 
-from primetime.core import ssh
+from primetime.core import private_script, ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
 from primetime.core.project_file import default_topology
@@ -128,18 +129,20 @@ class ClusterBackend(BaseBackend):  # type: ignore[misc]
 
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
         """Switch the user with runuser, since local hosts may have no sudo."""
-        return shlex.join(["runuser", "-u", sudo_user, "--", "sh", "-c", command]) if sudo_user else command
+        if not sudo_user:
+            return command
+        return private_script.in_variable(shlex.join(["runuser", "-u", sudo_user, "--"]), command)
 
     def run(self, command: str, *args: str, **kwargs: Any) -> CommandResult:
         """Run a command in bash, in a session of its own, as testinfra's ssh backend does."""
         line = self.get_command(command, *args)
-        argv = self.cluster.command(
-            self.node_name, f"echo {_PID_MARKER}$$ >&2; exec bash --norc -c {shlex.quote(line)}"
-        )
+        script = private_script.piped(line)
+        start = f"echo {_PID_MARKER}$$ >&2; exec bash --norc -c {shlex.quote(script.line)}"
+        argv = self.cluster.command(self.node_name, start)
         with tempfile.TemporaryFile() as file:  # unlike a pipe, it can be read after an interruption
-            process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=file)
+            process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=file)
             try:
-                output = process.communicate()[0]
+                output = process.communicate(os.fsencode(script.text))[0]
             except BaseException:  # a timeout or Ctrl-C; sshd would let the command run on
                 self._kill(_pid_and_errors(file)[0])
                 with process:

@@ -26,13 +26,13 @@ from pyinfra.api.exceptions import ConnectError
 from pyinfra.api.host import Host
 from pyinfra.api.state import State
 from pyinfra.connectors.local import LocalConnector
-from pyinfra.connectors.util import CommandOutput, OutputLine, make_unix_command_for_host
+from pyinfra.connectors.util import CommandOutput, OutputLine, extract_control_arguments, make_unix_command_for_host
 
 from primetime.converge.facts.batching import CombinedRequest, combine, file_of, parent_folder_requests
 from primetime.converge.facts.commands import SHOW_UNITS, select_properties, unit_of
 from primetime.converge.facts.exit_codes import AcceptedCodes
 from primetime.converge.facts.invalidation import IsValid, after_change, after_command
-from primetime.converge.facts.sessions import OpenSSHSessions, read_upload
+from primetime.converge.facts.sessions import OpenSSHSessions, as_private_script, read_upload
 from primetime.core import ssh
 from primetime.core.ssh.proxy import END_S, ProxyProcess
 from primetime.core.ssh.remote_shell import RemoteShell
@@ -117,12 +117,25 @@ class NamedLocalConnector(LocalConnector):
         super().__init__(state, host)
         self.facts_by_operation: dict[str | None, list[str]] = defaultdict(list)
 
-    def run_shell_command(self, command: StringCommand, *args: Any, **arguments: Any) -> tuple[bool, CommandOutput]:
+    def run_shell_command(
+        self, command: StringCommand, print_output: bool = False, print_input: bool = False, **arguments: Any
+    ) -> tuple[bool, CommandOutput]:
         if self.reading:
             self.facts_by_operation[self.host.current_op_hash].append(_text(command))
         else:
             self.last_codes = arguments["_success_exit_codes"] = AcceptedCodes(arguments.get("_success_exit_codes"))
-        return super().run_shell_command(command, *args, **arguments)
+        control = extract_control_arguments(arguments)  # type: ignore[arg-type]
+        line, script = as_private_script(self.state, self.host, command, arguments)
+        control["_stdin"] = [script, *_input_lines(control.get("_stdin"))]
+        control["_shell_executable"] = None  # type: ignore[typeddict-item]
+        return super().run_shell_command(StringCommand(line), print_output, print_input, **control)
+
+
+def _input_lines(given: Any) -> list[str]:
+    """pyinfra's `_stdin` is a text, a list of lines, or a file."""
+    if hasattr(given, "readlines"):
+        return list(given.readlines())
+    return [given] if given and isinstance(given, str) else list(given or ())
 
 
 class FastSSH(OpenSSHSessions):
@@ -216,13 +229,13 @@ class FastSSH(OpenSSHSessions):
         else:
             self._retain_facts(after_command(_text(command)))
             self.last_codes = arguments["_success_exit_codes"] = AcceptedCodes(arguments.get("_success_exit_codes"))
-        if self._is_plain or any(arguments.get(name) for name in OWN_CHANNEL_ARGUMENTS):
+        has_other_shell = arguments.get("_shell_executable") not in (None, "sh")
+        if self._is_plain or has_other_shell or any(arguments.get(name) for name in OWN_CHANNEL_ARGUMENTS):
             return super().run_shell_command(command, print_output, print_input, **arguments)
         accepted = arguments.pop("_success_exit_codes", None) or [0]
         for name in OWN_CHANNEL_ARGUMENTS:
             arguments.pop(name, None)
-        if arguments.get("_shell_executable") == "sh":  # pyinfra's default, which the open shell is anyway
-            arguments["_shell_executable"] = None
+        arguments["_shell_executable"] = None  # pyinfra's default is sh, which the open shell is anyway
         line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
         code, out, err = self._read_or_reuse(line) if self.reading else self._run_command(line)
         return code in accepted, _output(out, err)

@@ -5,6 +5,9 @@ Each command and each file has a session on the login that the host shares with 
 
 from __future__ import annotations
 
+import os
+import re
+import secrets
 import shlex
 import subprocess
 from collections.abc import Iterator
@@ -14,16 +17,25 @@ from typing import Any
 
 import gevent
 from pyinfra.api.command import StringCommand
+from pyinfra.api.host import Host
+from pyinfra.api.state import State
 from pyinfra.api.util import get_file_io
 from pyinfra.connectors.ssh import SSHConnector
-from pyinfra.connectors.util import CommandOutput, make_unix_command_for_host, read_output_buffers, write_stdin
+from pyinfra.connectors.util import (
+    CommandOutput,
+    make_unix_command,
+    make_unix_command_for_host,
+    read_output_buffers,
+    write_stdin,
+)
 
-from primetime.core import ssh
+from primetime.core import private_script, ssh
 from primetime.core.ssh.logins import reason
 from primetime.drivers.ssh.on_server import APT_CONFIG
 
 # For the converge alone. needrestart would restart the owner's services after each installation.
 _SERVER_ENVIRONMENT = f"export APT_CONFIG={APT_CONFIG} NEEDRESTART_SUSPEND=1 LANGUAGE=C; "
+_POSIX_SHELL = re.compile(r"(\S*/)?(ba|da|z|k)?sh( .*)?")
 _LOGIN_DATA = ("ssh_hostname", "ssh_user", "ssh_key", "ssh_known_hosts_file", "ssh_strict_host_key_checking")
 
 
@@ -34,8 +46,42 @@ def read_upload(filename_or_io: Any, size: int = -1) -> bytes:
     return content.encode() if isinstance(content, str) else bytes(content)
 
 
-def _write_input(given: Any, stdin: Any) -> None:
+def as_private_script(
+    state: State, host: Host, command: StringCommand, arguments: dict[str, Any], source: str = ""
+) -> private_script.Piped:
+    """pyinfra's command line with its sudo, su and shell, but without the command and its variables.
+
+    `source` is as for `private_script.piped`. It runs as the user of `_find_reader`.
+    """
+    arguments = arguments | {"_sudo_password": None}  # root is never asked for one
+    if not arguments.get("_sudo_user"):
+        arguments["_su_password"] = None
+    if not _has_own_shell(arguments):
+        whole = make_unix_command_for_host(state, host, command, **arguments)
+        return private_script.piped(whole.get_raw_value(), source)
+    context = {name: arguments.pop(name, None) for name in ("_env", "_chdir")}
+    script = private_script.piped(make_unix_command(command, _shell_executable=None, **context).get_raw_value(), source)
+    line = make_unix_command_for_host(state, host, StringCommand(script.line), **arguments)
+    return script._replace(line=line.get_raw_value())
+
+
+def _has_own_shell(arguments: dict[str, Any]) -> bool:
+    """Whether pyinfra starts a shell that can read the script. `su` takes a password from the same input."""
+    return bool(_POSIX_SHELL.fullmatch(str(arguments.get("_shell_executable", "sh")))) and not (
+        arguments.get("_sudo_user") and arguments.get("_su_password")
+    )
+
+
+def _find_reader(arguments: dict[str, Any]) -> str:
+    """The user who reads the script of a command with these arguments."""
+    users = [arguments.get("_su_user")]
+    users += [arguments.get(f"{tool}_user") for tool in ("_sudo", "_dzdo", "_doas") if arguments.get(tool)]
+    return str(next(filter(None, users), "root")) if _has_own_shell(arguments) else "root"
+
+
+def _write_input(script: str, given: Any, stdin: Any) -> None:
     with suppress(BrokenPipeError), stdin:  # the command need not read it
+        stdin.write(os.fsencode(script))
         write_stdin(given, stdin)
 
 
@@ -59,10 +105,13 @@ class OpenSSHSessions(SSHConnector):
         within_s = arguments.pop("_timeout", None)
         accepted = arguments.pop("_success_exit_codes", None) or [0]
         has_terminal = arguments.pop("_get_pty", False)
-        line = make_unix_command_for_host(self.state, self.host, command, **arguments).get_raw_value()
+        if has_terminal:
+            line, script = self._store_script(command, arguments), ""
+        else:
+            line, script = as_private_script(self.state, self.host, command, arguments)
         argv = self._ssh_command(line, *(["-tt"] if has_terminal else []))
         with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-            writer = gevent.spawn(_write_input, given, process.stdin)
+            writer = gevent.spawn(_write_input, script, given, process.stdin)
             try:
                 out = _decoded(process.stdout)
                 err = _decoded(process.stderr)
@@ -71,6 +120,16 @@ class OpenSSHSessions(SSHConnector):
             finally:
                 process.kill()
                 writer.kill()
+
+    def _store_script(self, command: StringCommand, arguments: dict[str, Any]) -> str:
+        """Put the script into a file that its shell deletes, since a terminal would echo it. Returns the line."""
+        file = f"/dev/shm/primetime-{secrets.token_hex(8)}"
+        line, script = as_private_script(self.state, self.host, command, arguments, f"cat {file}; rm -f {file}")
+        owner = shlex.quote(_find_reader(arguments).removeprefix("#"))
+        # Without that user, sudo or su reports it.
+        store = f"umask 077; set -C; cat >{file} && {{ chown {owner} {file} || rm {file}; }}"
+        self._transfer(store, input=os.fsencode(script))
+        return line
 
     def _put_file(self, filename_or_io: Any, remote_location: str) -> None:
         line = f"cat >{shlex.quote(remote_location)}"

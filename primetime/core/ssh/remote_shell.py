@@ -6,6 +6,8 @@ import secrets
 import shlex
 from collections.abc import Callable
 
+from primetime.core.private_script import in_variable
+
 # A lost connection ends the shell with a signal, for which dash runs no EXIT trap.
 _START = b"""
 E=
@@ -41,8 +43,7 @@ class RemoteShell:
     def tell(self, command: str, within_s: int | None = None) -> None:
         """Queue a command. `answer` returns the results in the same order."""
         # in a subshell, so that `exit` or `cd` does not affect the next command; a new shell would be slower
-        whole = shlex.quote(command)
-        run = f"timeout {within_s} sh -c {whole}" if within_s else f"(eval {whole})"
+        run = in_variable(f"timeout {within_s}", command) if within_s else f"(eval {shlex.quote(command)})"
         self._write(
             f"{run} </dev/null 2>\"$E\"; printf '\\n%s %s\\n' {self._mark} $?; "
             f'test ! -s "$E" || cat "$E"; printf \'\\n%s\\n\' {self._mark}\n'.encode()

@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from ipaddress import ip_address
 from pathlib import Path
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from primetime.core.errors import UsageError
 from primetime.core.waiting import stretch
@@ -112,15 +112,15 @@ def is_mirror_reachable(lines: Iterable[str]) -> bool:
     """Whether the first of these one-line sources can be read with this machine's apt settings."""
     uri, suite = next(iter(lines)).split("] ")[1].split()[:2]
     with tempfile.TemporaryDirectory() as folder:
-        command = [
-            "timeout",
-            f"{stretch(10):g}",
-            "/usr/lib/apt/apt-helper",
-            "-o",
-            "Acquire::Retries=0",
-            "download-file",
-        ]
-        return commands.attempt(*command, f"{uri}/dists/{suite}/InRelease", f"{folder}/InRelease").returncode == 0
+        command = ["timeout", f"{stretch(10):g}", "/usr/lib/apt/apt-helper", "-o", "Acquire::Retries=0"]
+        parts = urlsplit(uri)
+        if parts.password:  # every account can read a program's arguments
+            uri = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+            login = f"machine {uri} login {unquote(parts.username or '')} password {unquote(parts.password)}\n"
+            Path(folder, "auth.conf").write_text(login)
+            command += ["-o", f"Dir::Etc::netrc={folder}/auth.conf"]
+        command += ["download-file", f"{uri}/dists/{suite}/InRelease", f"{folder}/InRelease"]
+        return commands.attempt(*command).returncode == 0
 
 
 def machine_apt_options() -> list[str]:

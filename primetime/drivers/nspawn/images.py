@@ -132,13 +132,14 @@ def _build(release: str, recipe: Recipe, report: Progress, lock_fd: int) -> Imag
 def _debootstrap(release: str, recipe: Recipe, folder: Path, report: Progress, lock_fd: int) -> None:
     """Run mmdebstrap into folder/root and report its stages."""
     host_files.write(folder / "sources.list", "".join(f"{line}\n" for line in recipe.sources))
+    host_files.write(folder / "apt.conf", "".join(f"{line}\n" for line in recipe.apt), 0o600)  # a proxy's password
     host_files.make_folder(folder / "authorities")
     for name, text in recipe.authorities.items():
         host_files.write(folder / "authorities" / name, text)
     command = [*_ALONE, "mmdebstrap", "--mode=root", "--format=directory"]
     command += ["--variant=minbase", f"--include={','.join(recipe.packages)}"]
     command += [f"--extract-hook={hook}" for hook in (_configure_dpkg(recipe), _NO_HOST_KEYS, _ADD_AUTHORITIES)]
-    command += [f"--aptopt={option.rstrip(';')}" for option in recipe.apt]
+    command += [f"--aptopt={folder / 'apt.conf'}"]
     command += ["--skip=cleanup/apt/lists"]  # so that `apt-get install` in a host works without an update
     command += [release, str(folder / "root"), *([str(folder / "sources.list")] if recipe.sources else [])]
     log = []

@@ -76,7 +76,8 @@ def test_maven_gets_proxies_and_settings_but_no_agents_or_profiles(tmp_path, mon
     monkeypatch.setenv("MAVEN_OPTS", "-Xmx1m")
     monkeypatch.setenv("MAVEN_ARGS", "-pl web -s /company.xml -Prelease")
     home, options, words = subprocess.check_output(maven.command(tmp_path), text=True).strip().split("|")
-    assert (home, options.partition(".json ")[2], words) == ("", "-Dhttps.proxyHost=proxy", "-s /company.xml")
+    properties = (tmp_path / options.partition(".json @")[2]).read_text()
+    assert (home, properties, words) == ("", '"-Dhttps.proxyHost=proxy"\n', "-s /company.xml")
 
 
 def test_maven_trusts_a_folder_of_authorities_and_never_none(tmp_path, monkeypatch):

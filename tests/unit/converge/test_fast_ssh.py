@@ -7,20 +7,19 @@ import threading
 from collections import defaultdict
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock, call
+from unittest.mock import Mock
 
 import pytest
 from pyinfra.api.arguments import CONNECTOR_ARGUMENT_KEYS, all_argument_meta
 from pyinfra.api.command import FileUploadCommand, StringCommand
 from pyinfra.api.config import Config
-from pyinfra.api.exceptions import ConnectError
 from pyinfra.facts.files import File
 from pyinfra.operations import files
 
 from primetime.converge.engine.joined_commands import MAX_COMMANDS, join, joined
-from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, MAX_INLINE_BYTES, FastSSH
+from primetime.converge.facts.fast_ssh import MAX_INLINE_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
-from primetime.core import ssh
+from primetime.core import private_script, ssh
 from primetime.core.ssh.remote_shell import RemoteShell
 
 
@@ -61,11 +60,6 @@ def defaults() -> dict[str, Any]:
 def test_a_command_with_pyinfra_s_defaults_goes_through_the_open_shell(connector: Any) -> None:
     done, output = connector.run_shell_command(StringCommand("id", "root"), **defaults())
     assert (done, output.stdout_lines, connector._shell.ran) == (True, ["id root said"], ["id root"])
-
-
-def test_another_shell_is_asked_for_by_name(connector: Any) -> None:
-    connector.run_shell_command(StringCommand("id"), **{**defaults(), "_shell_executable": "bash"})
-    assert connector._shell.ran == ["bash -c id"]
 
 
 def test_a_fact_is_asked_again_after_a_command_only(connector: Any) -> None:
@@ -123,20 +117,27 @@ def on_this_machine(connector: Any, monkeypatch: pytest.MonkeyPatch) -> Any:
     monkeypatch.setattr(ssh, "start_login", Mock())
     monkeypatch.setattr(ssh, "command", command)
     monkeypatch.setattr(ssh, "plain_command", command)
-    connector.host.name = "a"
+    connector.host.name, connector.host.print_prefix = "a", ""
     connector.host.data = SimpleNamespace(ssh_config="config", get={}.get)
     return connector
 
 
-@pytest.mark.parametrize(
-    ("message", "attempts"),
-    [("Connection timed out during banner exchange", LOGIN_ATTEMPTS), ("port 22: Connection timed out", 1)],
-)
-def test_only_a_busy_host_is_tried_again(on_this_machine, monkeypatch, message: str, attempts: int) -> None:
-    monkeypatch.setattr(ssh, "plain_command", Mock(return_value=["sh", "-c", f"echo {message} >&2; exit 255"]))
-    with pytest.raises(ConnectError, match=message):
-        on_this_machine.connect()
-    assert ssh.start_login.call_args_list == [call("config", "a", is_patient=True)] * attempts
+@pytest.mark.parametrize("shell", ["sh", "bash", "/bin/bash -eu", None])
+def test_a_session_s_command_gets_its_shell_variables_folder_and_input(on_this_machine, shell: str | None) -> None:
+    awkward = "ä 'b' \"c\" `d` $e \\\n}"
+    given = {"_shell_executable": shell, "_env": {"A": awkward}, "_chdir": "/etc", "_stdin": ["one", "two"]}
+    on_this_machine.connect()
+    command = StringCommand('printf "%s\\n" "$0" "$PWD" "$A"; cat; exit 7 # }')
+    is_done, output = on_this_machine.run_shell_command(command, **defaults() | given | {"_success_exit_codes": [7]})
+    on_this_machine.disconnect()
+    assert (is_done, output.stdout) == (True, f"{(shell or 'sh').split()[0]}\n/etc\n{awkward}\none\ntwo")
+
+
+def test_a_script_that_arrives_in_part_fails_and_runs_nothing() -> None:
+    line, text = private_script.piped("echo 'one'\necho two")
+    for length in range(len(text.rstrip())):
+        done = subprocess.run(["sh", "-c", line], input=text[:length], capture_output=True, text=True)
+        assert (done.returncode, done.stdout) == (2, "")
 
 
 def test_the_shell_s_process_is_known_despite_a_greeting(on_this_machine, monkeypatch) -> None:
