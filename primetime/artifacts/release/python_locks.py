@@ -17,7 +17,7 @@ from primetime.core.text_files import read_text
 
 PROJECT, UV_LOCK, POETRY_LOCK = "pyproject.toml", "uv.lock", "poetry.lock"
 _RESOLVER_VARIABLES = ("UV_EXCLUDE_NEWER", "UV_RESOLUTION", "UV_PRERELEASE", "UV_FORK_STRATEGY")  # a lock records them
-_NO_PYTHON = "No interpreter found"
+_NO_PYTHON = re.compile(r"No interpreter found|Failed to inspect Python")  # the second for a shim of pyenv
 _POETRY_BOUND = re.compile(r"(\^|~=?|[<>!=]?=?)\s*(\d[\w.*+!]*)")
 Table = dict[str, Any]
 
@@ -44,20 +44,29 @@ def check_uv_lock(folder: Path, scratch: Path) -> None:
     """UsageError unless uv finds the lock in this folder up to date. It may have been made with any mirror."""
     file = folder / UV_LOCK
     lock = read_toml(file)
-    variables = uv.as_variables(uv.read_pip_settings(), list_indexes(lock.get("package", [])))
-    variables |= {name: os.environ[name] for name in _RESOLVER_VARIABLES if name in os.environ}
-    variables["UV_DEFAULT_INDEX"] = uv.PYPI
-    variables["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)])
-    project = read_toml(folder / PROJECT)
-    python = project.get("project", {}).get("requires-python") or lock.get("requires-python") or sys.executable
+    python = lock.get("requires-python") or sys.executable
+    problem = f"uv cannot confirm that {file} is up to date"
     try:
-        uv.run(["lock", "--check", f"--python={python}"], folder, scratch, f"{file} is out of date", variables)
+        uv.run(["lock", "--check", f"--python={python}"], folder, scratch, problem, _variables_for_check(lock))
     except uv.Failed as error:
-        if _NO_PYTHON not in str(error):
-            raise UsageError(f"{error}\nTo update the lock", hint=f"run uv lock in {folder}") from None
+        if not _NO_PYTHON.search(str(error)):
+            raise UsageError(f"{error}\nThe lock must match {PROJECT}", hint=f"run uv lock in {folder}") from None
         # uv checks nothing without a Python that the project allows.
+        project = read_toml(folder / PROJECT)
         overridden = map(_name_of, tool(project, "uv").get("override-dependencies", ()))
         refuse_unmet(file, project, set(overridden))
+
+
+def _variables_for_check(lock: Table) -> dict[str, str]:
+    """A lock with an index that uv was not given counts as outdated. So uv gets them all, and PyPI after the mirror."""
+    settings = uv.read_pip_settings()
+    variables = uv.as_variables(settings, list_indexes(lock.get("package", [])))
+    mirror = os.environ.get("UV_DEFAULT_INDEX") or os.environ.get("UV_INDEX_URL") or settings.get("index-url", "")
+    if first := f"{variables.get('UV_INDEX', '')} {mirror}".strip():
+        variables["UV_INDEX"] = first
+    variables["UV_DEFAULT_INDEX"] = uv.PYPI
+    variables["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)])
+    return variables | {name: os.environ[name] for name in _RESOLVER_VARIABLES if name in os.environ}
 
 
 def refuse_unmet(file: Path, project: Table, skipped: Iterable[str] = ()) -> None:

@@ -368,7 +368,7 @@ def test_a_member_of_a_workspace_gets_its_own_packages_from_the_lock_above(app, 
     assert installed(app, "shared/__init__.py") == "second"
 
 
-@pytest.mark.parametrize("pythons", [">=3.11", "==3.11.1"], ids=["here", "not on this machine"])
+@pytest.mark.parametrize("pythons", [">=3.11", "==3.13.999"], ids=["here", "not on this machine"])
 def test_an_outdated_lock_is_refused_until_it_is_made_again(app, public, program, pythons):
     serve("public", "rules")
     write(app, {"pyproject.toml": PROJECT % '"rules>=1.0"'})
@@ -377,6 +377,7 @@ def test_an_outdated_lock_is_refused_until_it_is_made_again(app, public, program
 
     def require_corrected_version():
         write(app, {"pyproject.toml": PROJECT.replace(">=3.11", pythons) % '"rules>=1.1"'})
+        write(app, {"uv.lock": (app / "uv.lock").read_text().replace(">=3.11", pythons)})
 
     require_corrected_version()
     with pytest.raises(UsageError, match=r"(?s)rules>=1\.1.*run uv lock"):
