@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,6 +13,10 @@ import pytest
 
 from primetime.core.event import ulid
 from primetime.core.waiting import wait_for
+from primetime.inventory.live import live
+from primetime.shows.polls import streams
+from primetime.storage.polls.records import Window
+from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.aws.moto_server import REGION, running
 from tests.support.aws.streams import consumed, make_stream
@@ -61,14 +66,14 @@ def intake(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Intake]:
     try:
         with pytest.MonkeyPatch.context() as patch, running(AWS, PORT) as moto:
             patch.setenv("AWS_ENDPOINT_URL_KINESIS", moto.url)
-            streams = make_stream(moto, "quiz-events")
+            aws = make_stream(moto, "quiz-events")
             make_stream(moto, "guest-votes")
             cli = Cli(Path(path))
             for name in ("shipper_kinesis_keys", "stream_keys"):
                 keys = ["bin/primetime", "secret", "set", name, "-t", str(path)]
                 subprocess.run(keys, input=f"{'A' * 20}:{'b' * 40}\n", text=True, check=True, capture_output=True)
             with cli.converged():
-                yield Intake(cli, streams)
+                yield Intake(cli, aws)
     finally:
         subprocess.run(["ip", "address", "del", f"{AWS}/32", "dev", "lo"], check=True)
 
@@ -80,6 +85,17 @@ def test_votes_from_phones_and_from_a_stream_arrive_in_the_other_stream(intake: 
     intake.streams.put_record(StreamName="guest-votes", PartitionKey="a", Data=made(3, "vote"))
     found = wait_for(lambda: len(every := consumed(intake.streams, "quiz-events")) >= 2 and every, TIMEOUT_S)
     assert sorted(found or []) == [made(2, "vote"), made(3, "vote")]
+
+
+def test_a_poll_s_result_learns_how_far_the_stream_has_been_read(intake: Intake) -> None:
+    inventory = live(load(str(intake.cli.topology)))
+    now_ms = time.time_ns() // 1_000_000
+
+    def waiting(closed_ms: int) -> tuple[str, ...]:
+        return streams.check(inventory, Window(now_ms - 1, closed_ms, frozenset())).waiting
+
+    assert wait_for(lambda: not waiting(now_ms), TIMEOUT_S), waiting(now_ms)
+    assert waiting(now_ms + 3_600_000) == (f"{NODE}: the flow guests has not been read up to the closing",)
 
 
 def test_every_setting_is_applied_to_the_running_host(intake: Intake) -> None:

@@ -4,6 +4,7 @@ import json
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,8 @@ import pytest
 from aws_kinesis_agg.aggregator import RecordAggregator
 
 from bench.ports import free_port
+from primetime.core import http_client
+from primetime.storage.receipts import Receipt
 from primetime.verify.prometheus_text import samples
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.streams import make_stream
@@ -117,6 +120,22 @@ def test_records_are_taken_as_people_write_them(reading: Reading, moto: Moto) ->
     assert metrics['primetime_stream_refused_total{flow="partner"}'] == 1
     process.terminate()
     assert process.wait(60) == 0
+
+
+def test_it_tells_how_far_it_has_read_and_that_another_cluster_s_receipt_was_old(reading: Reading, moto: Moto) -> None:
+    def progress() -> dict[str, Any]:
+        with http_client.urlopen(f"http://127.0.0.1:{reading.metrics_port}/delays", 5) as response:
+            return json.load(response)["partner"]
+
+    streams = make_stream(moto, STREAM)
+    streams.put_record(StreamName=STREAM, PartitionKey="a", Data=event(1))
+    put_ms = time.time_ns() // 1_000_000
+    reading.start()
+    wait_for(reading.stored)
+    wait_for(lambda: progress()["read_until_ms"] >= put_ms, "the reader has passed the record")
+    received_ms = put_ms - 60_000
+    streams.put_record(StreamName=STREAM, PartitionKey="a", Data=Receipt(event(2), received_ms, True).wrap())
+    wait_for(lambda: received_ms in [since_ms for since_ms, _, _ in progress()["delays"]], "the receipt's delay")
 
 
 def test_it_sends_tokens_if_the_collector_checks_them(tmp_path: Path, moto: Moto) -> None:
