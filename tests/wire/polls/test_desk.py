@@ -298,7 +298,7 @@ def test_after_a_round_without_redis_a_watcher_reads_why_there_is_no_live_count(
     studio.order(anna, "open")
     studio.vote(ann="a", bob="a")
     studio.server.kill()
-    assert studio.poll("open", "--again", "--yes").code == 0
+    assert studio.poll("open", "--again", "--drop-votes").code == 0
     studio.server.start()
     studio.vote(cyd="b")
     watcher = studio.link("--watcher", "Will")
