@@ -78,3 +78,11 @@ def test_the_services_answer_after_the_converge_of_an_extreme_value(cluster, dra
         cluster.declare({})
         cluster.cli.run("converge", "--accept", "lower-limit")  # the firewall has a changed port already
     wait_for(lambda: not cluster.list_faults(), f"all services to answer with {key}: {value}")
+
+
+@pytest.mark.parametrize("cluster", ["edge"], indirect=True)
+def test_a_collector_may_have_a_privileged_port(cluster):
+    cluster.declare({"collector_port": 81})
+    cluster.cli.run("converge", "--accept", "lower-limit")
+    assert cluster.list_faults() == []
+    cluster.cli.run("verify", "--role", "collector")
