@@ -95,8 +95,8 @@ def edited(project, name, old, new):
         project.write(name, FILES[name])
 
 
-def fail_to_converge(project):
-    [failure] = json.loads(project.shell("primetime converge --json", 1).stdout)["failed"]
+def fail_to_converge(project, **variables):
+    [failure] = json.loads(project.shell("primetime converge --json", 1, **variables).stdout)["failed"]
     return failure["said"]
 
 
@@ -141,7 +141,7 @@ def test_a_first_start_that_fails_its_probe_fails_each_converge_until_it_is_corr
     on_host(project, f"mkdir {limit}; printf '[Service]\\nTimeoutStartSec=20\\n' >{limit}/limit.conf")
     on_host(project, "systemctl daemon-reload; systemctl stop nginx")
     with edited(project, SITE, '"open"', '"closed"'):
-        assert "the shop is closed" in fail_to_converge(project)
-        assert "the shop is closed" in fail_to_converge(project)
+        for _ in range(2):  # each waits until its time limit
+            assert "the shop is closed" in fail_to_converge(project, PRIMETIME_TIME_FACTOR="1")
     project.shell("primetime converge")
     assert on_host(project, "ls /run /var/lib | grep -E 'primetime-(silent|trial|kept$)' || true") == ""
