@@ -36,6 +36,7 @@ class Evening:
         self.sent = []  # (time, vote) of those with a valid token
         self.instants = [instant()]
         self.opened_ms, self.closed_ms = instant(), None
+        self.round = 1
         self.nulls = 0
         assert studio.poll("open", "--yes").code == 0
 
@@ -151,12 +152,17 @@ class Evening:
             self.shippers["collector-1"].publisher.repair_counts()
 
     def new_round(self):
+        self.round += 1
         self.opened_ms, self.closed_ms = instant(), None
         assert self.studio.poll("open", "--again", "--drop-votes").code == 0
 
     def close(self):
-        self.closed_ms = self.closed_ms or instant()
-        assert self.studio.poll("close", "--yes").code == 0
+        """Without HBase, the command closes and names the latest round that Redis knows."""
+        at_ms = instant()
+        done = self.studio.poll("close", "--yes")
+        assert done.code == 0
+        if done.data["round"] == self.round:
+            self.closed_ms = self.closed_ms or at_ms
 
     def order_without_redis(self):
         self.server.kill()
@@ -210,7 +216,7 @@ class Evening:
             self.hbase.tables["events"], self.hbase.receipts, self.sent = snapshot
 
 
-@pytest.mark.parametrize("seed", [f"{seeds.seed}-{number}" for number in range(2)])
+@pytest.mark.parametrize("seed", [f"{seeds.seed}-0", "0-9"])
 def test_live_counts_are_exact_or_null_and_the_cluster_repairs_them(seed, server, tmp_path, monkeypatch):
     monkeypatch.setattr(count_repairer, "CATCH_UP_S", 0)
     monkeypatch.setattr(count_repairer, "RETRY_S", 0)
