@@ -21,7 +21,7 @@ PARKED = {"parked": True}
 # A hotfix applies these as its file has them. A key for the present state of one cluster belongs in GUARDED instead.
 CONFIGURATION = {
     *("name", "provider", "extends", "region", "zones", "network", "vpc", "subnets", "ssh"),
-    *("tags", "ebs_key", "permissions_boundary", "dns", "acm_certificate", "hardened", "partial"),
+    *("tags", "ebs_key", "permissions_boundary", "dns", "acm_certificate", "reservation", "hardened", "partial"),
     *("image", "groups", "roles", "settings", "app", "flows", "notify", "audiences", "suggestions", "brand"),
 }
 
