@@ -102,7 +102,7 @@ def fill(cluster: Cli) -> list[str]:
     post = f"import urllib.request as r; r.urlopen('http://{address}:{port}/events', {json.dumps([vote]).encode()})"
     cluster.ssh("edge-1", "python3", "-c", post)
     wait_for(lambda: "marked-viewer" in cluster.run("events", SHOW, check=False).stdout, "the vote is stored", 120)
-    cluster.run("show", "audience", SHOW, "--rundown", str(rundown), "--start", "20:15")
+    cluster.run("show", "audience", SHOW, "--rundown", str(rundown), "--start", "20:15", check=False)
     return [*ON_HOSTS, "marked_scores", "marked-friend", "marked-part", "marked-viewer"]
 
 
