@@ -277,7 +277,7 @@ def test_a_service_that_fails_without_a_withdrawn_file_gets_it_back_and_the_othe
 
 def test_a_converge_exits_with_3_until_a_withdrawn_key_is_gone_and_its_advice_ends_that(project, keys):
     converge(project, keys=keys[:2])
-    on(project, "sed -i '2s/^/no-pty /' ~ada/.ssh/authorized_keys")
+    on(project, "sed -i '$s/^/no-pty /' ~ada/.ssh/authorized_keys")
     assert "still gives access" in converge(project, 3, keys=keys[:1])
     advice = converge(project, 3, keys=keys[:1]).partition("end it with ")[2].splitlines()[0]
     project.shell(advice)

@@ -153,7 +153,7 @@ def _is_own(
     if thing.kind == KEY:
         user = thing.label.rpartition(" ")[2]
         return True if user != "root" and f"{lasting.LOGIN} {user}" in effects else None
-    paths = (thing.path, thing.place)
+    paths = () if access.can_grant(thing.place) else (thing.path, thing.place)  # a key in ~/.ssh is no data
     if any(is_within_any(path, data) for path in paths):
         return False
     if thing.kind == FILE and thing.path in own_files:

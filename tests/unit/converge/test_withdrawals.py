@@ -374,6 +374,13 @@ def test_withdrawn_access_that_still_works_is_reported_each_time_until_its_comma
     assert [line for lines in host.look().values() for line in lines if line[0] != "#"] == [SECOND]
 
 
+def test_a_key_goes_from_a_folder_of_data_too(host, monkeypatch):
+    monkeypatch.setattr(items, "data_dirs", lambda groups: [str(host.folder)])
+    host.converge(KEY_LINE.format(FIRST))
+    host.converge()
+    assert (host.look(), host.open_access) == ({}, [])
+
+
 def test_a_key_in_the_block_of_the_operators_is_not_the_role_s(host):
     host.converge(KEY_LINE.format(FIRST))
     block = ["# BEGIN primetime: edits up to END are lost", FIRST, "# END primetime"]
