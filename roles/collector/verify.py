@@ -92,9 +92,11 @@ def test_metrics_report_the_spool(node: LiveNode) -> None:
 
 
 def test_the_configuration_is_valid(host: Host) -> None:
-    """With a login's limit of open files, nginx would log a false warning."""
+    """With a login's limit of open files, nginx would log a false warning. The test opens the ports too."""
+    bind = "--inh-caps=+net_bind_service --ambient-caps=+net_bind_service"
+    as_collector = f"setpriv --reuid=collector --regid=collector --init-groups {bind}"
     command = "ulimit -n $(ulimit -Hn); nginx -t -e stderr -c /etc/primetime/collector/nginx.conf"
-    assert host.run("runuser -u collector -- sh -c %s", command).rc == 0
+    assert host.run(f"{as_collector} sh -c %s", command).rc == 0
 
 
 @awaited
