@@ -63,6 +63,17 @@ state = State(Inventory((["@local"], {})), Config())
 connector = NamedLocalConnector(state, state.inventory.get_host("@local"))
 _, output = connector.run_shell_command(StringCommand("printenv KEY; cat"), _env={"KEY": SECRET}, _stdin="input")
 assert output.stdout_lines == [SECRET, "input"]
+
+host = connector.host
+host.state, host.connector, host.connected = state, connector, True
+Path("sudo").write_text('#!/bin/sh\\n"$SUDO_ASKPASS"; echo $1 $2 $3; shift 3; exec "$@"')
+Path("sudo").chmod(0o755)
+os.environ["PATH"] = f"{Path.cwd()}:{os.environ['PATH']}"
+given = {"_sudo": True, "_sudo_password": SECRET, "_temp_dir": str(Path.cwd()), "_stdin": "input"}
+assert connector.run_shell_command(StringCommand("cat"), **given)[1].stdout_lines == [SECRET, "-H -A -k", "input"]
+if os.getuid() == 0:
+    given = {"_su_user": "root", "_su_password": SECRET}
+    assert connector.run_shell_command(StringCommand("cat"), **given)[1].stdout_lines == [SECRET]
 """
 
 

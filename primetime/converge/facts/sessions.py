@@ -53,30 +53,42 @@ def as_private_script(
 
     `source` is as for `private_script.piped`. It runs as the user of `_find_reader`.
     """
-    arguments = arguments | {"_sudo_password": None}  # root is never asked for one
-    if not arguments.get("_sudo_user"):
-        arguments["_su_password"] = None
-    if not _has_own_shell(arguments):
-        whole = make_unix_command_for_host(state, host, command, **arguments)
-        return private_script.piped(whole.get_raw_value(), source)
+    arguments = dict(arguments)
+    su_password = arguments.pop("_su_password", None)
+    if su_password and arguments.get("_su_user"):  # pyinfra pipes it into a su of root, which never asks for it
+        arguments["_sudo"] = False
+    if source or arguments.get("_doas") or arguments.get("_dzdo"):  # it could not be hidden, and root needs none
+        arguments["_sudo_password"] = None
+    if not _has_posix_shell(arguments):
+        return private_script.piped(_make_line(state, host, command, arguments), source)
     context = {name: arguments.pop(name, None) for name in ("_env", "_chdir")}
-    script = private_script.piped(make_unix_command(command, _shell_executable=None, **context).get_raw_value(), source)
-    line = make_unix_command_for_host(state, host, StringCommand(script.line), **arguments)
-    return script._replace(line=line.get_raw_value())
+    script = make_unix_command(command, _shell_executable=None, **context).get_raw_value()
+    if su_password and arguments.get("_su_user"):
+        script = f"printf '%s\\n' {shlex.quote(su_password)} | eval {shlex.quote(script)}"
+    inner = private_script.piped(script, source)
+    line = _make_line(state, host, StringCommand(inner.line), arguments)
+    if not arguments.get("_sudo_password"):
+        return inner._replace(line=line)
+    outer = private_script.piped(line)
+    return outer._replace(text=outer.text + inner.text)
 
 
-def _has_own_shell(arguments: dict[str, Any]) -> bool:
-    """Whether pyinfra starts a shell that can read the script. `su` takes a password from the same input."""
-    return bool(_POSIX_SHELL.fullmatch(str(arguments.get("_shell_executable", "sh")))) and not (
-        arguments.get("_sudo_user") and arguments.get("_su_password")
-    )
+def _make_line(state: State, host: Host, command: StringCommand, arguments: dict[str, Any]) -> str:
+    """Without `env`, the shell itself sets the variable with sudo's password."""
+    line: str = make_unix_command_for_host(state, host, command, **arguments).get_raw_value()
+    return line.removeprefix("env ") if line.startswith("env SUDO_ASKPASS=") else line
+
+
+def _has_posix_shell(arguments: dict[str, Any]) -> bool:
+    """Whether pyinfra starts a shell that can read the script."""
+    return bool(_POSIX_SHELL.fullmatch(str(arguments.get("_shell_executable", "sh"))))
 
 
 def _find_reader(arguments: dict[str, Any]) -> str:
     """The user who reads the script of a command with these arguments."""
     users = [arguments.get("_su_user")]
     users += [arguments.get(f"{tool}_user") for tool in ("_sudo", "_dzdo", "_doas") if arguments.get(tool)]
-    return str(next(filter(None, users), "root")) if _has_own_shell(arguments) else "root"
+    return str(next(filter(None, users), "root")) if _has_posix_shell(arguments) else "root"
 
 
 def _write_input(script: str, given: Any, stdin: Any) -> None:
