@@ -90,7 +90,7 @@ def _erase(topology: Topology, replaced: Sequence[str], reporter: Reporter) -> N
     """Delete the values that nothing needs any more. Those of backups are all needed."""
     earlier.drop_unneeded(topology)
     store = secrets.store(topology)
-    if not store.is_read_by_hosts:
+    if not (replaced and store.is_read_by_hosts):
         return
     from primetime.topology.secrets.parameters import ParameterStore  # imported late: slow
 

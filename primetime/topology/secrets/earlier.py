@@ -67,7 +67,8 @@ def replace(topology: Topology, new: Mapping[str, str], *, can_undo: bool = True
 def drop_unneeded(topology: Topology, converged: Collection[str] = ()) -> None:
     """Delete the earlier values that neither a login nor an undo needs. The `converged` hosts have the present ones."""
     kept = store(topology)
-    names = [name.removesuffix(SUFFIX) for name in kept.entries() if name.endswith(SUFFIX)]
+    listing = getattr(kept, "local", kept)  # this machine's copy of servers' secrets spares a survey of them all
+    names = [name.removesuffix(SUFFIX) for name in listing.entries() if name.endswith(SUFFIX)]
     for name in names:
         if name in OF_BACKUPS or _may_have_old_password(topology, name, converged):
             continue
