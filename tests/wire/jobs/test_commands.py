@@ -71,7 +71,7 @@ def cluster(tmp_path_factory):
                 assert response.status == 204
         for poll in WAYS:
             run(cluster, THERE, "poll", "close", SHOW, poll)
-        options = "--timeout", "5m", "--yes"  # the invalid votes could decide
+        options = "--timeout", "5m", "--as-counted"  # the invalid votes could decide
         cluster.results = {way: run(cluster, way, "poll", "result", SHOW, way, *options) for way in WAYS}
         yield cluster
 
