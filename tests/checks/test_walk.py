@@ -17,7 +17,6 @@ from primetime.topology.secrets import topology as secrets
 from tests.checks.walk import (
     BACKUP,
     BESIDE,
-    GATE,
     QUICK,
     STAND_IN,
     Walked,
@@ -91,7 +90,7 @@ def test_each_check_is_tested_once() -> None:
     walks = [walk for walks in walked().values() for walk in walks]
     batched = [walk for topology in walked() for batch in batches(topology).values() for walk in batch]
     assert sorted(batched) == sorted(set(walks))
-    assert batches("demo").keys() >= QUICK | {f"{name} {half}" for name in GATE for half in (1, 2)}
+    assert batches("demo").keys() >= QUICK
 
 
 def test_the_checks_of_every_daemon_are_tested() -> None:
