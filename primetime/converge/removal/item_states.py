@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 import pwd
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import TypedDict
@@ -208,13 +208,14 @@ def command_against(item: Item, claims: Claims) -> list[str]:
     return access.deleting_command(path, open_lines) if open_lines else []
 
 
-def last_file_of_unit(item: Item) -> str:
-    """The name of the unit that has no other file than this item, or an empty string."""
+def last_file_of_unit(item: Item, going: Container[str]) -> str:
+    """The name of an item's unit, if that has no other files than those that are `going`. Else it is empty."""
     path = Path(item["place"])
     folders = {Path(folder).resolve() for folder in UNIT_FOLDERS}
     if item["kind"] != FILE or path.parent not in folders or not path.suffix:
         return ""
-    return "" if any((folder / path.name).exists() for folder in folders - {path.parent}) else path.name
+    files = [folder / path.name for folder in folders]
+    return "" if any(file.exists() and str(file) not in going for file in files) else path.name
 
 
 def read_lines(item: Item) -> list[str]:

@@ -81,11 +81,13 @@ def survey(
     """Judge withdrawn items. `patterns` are the (operation, place, option, pattern) of edits. This only reads."""
     claims = item_states.Claims(spared)
     surveys: dict[str, Survey] = {}
+    verdicts = {key: item_states.judge(item) for key, item in items.items()}
+    going = {item["place"] for key, item in items.items() if verdicts[key] == item_states.GOES}
     for key, item in items.items():
-        verdict = item_states.judge(item)
+        verdict = verdicts[key]
         if verdict == item_states.IS_GONE and _list_unfinished_readers([item]):
             verdict = item_states.GOES
-        elif verdict == item_states.GOES and item_states.last_file_of_unit(item) not in ("", *kept_units):
+        elif verdict == item_states.GOES and item_states.last_file_of_unit(item, going) not in ("", *kept_units):
             verdict = STOPS
         matches = [name for name, place, *pattern in patterns if place == item["place"] and _matches(item, pattern)]
         surveys[key] = {"verdict": verdict, "matches": matches, "command": item_states.command_against(item, claims)}
@@ -144,6 +146,9 @@ def _stop(unit: str) -> None:
     units.run("systemctl", "disable", unit)
     units.run("systemctl", "stop", instances)
     units.run("systemctl", "reset-failed", instances)
+    if unit.endswith(".service"):  # no trial will end a change that an interrupted converge has begun
+        kept = kept_files.KeptFiles(unit.removesuffix(".service"))
+        kept.forget(kept.entries)
 
 
 def _list_unfinished_readers(items: Sequence[Item]) -> dict[str, str]:

@@ -398,6 +398,12 @@ def test_a_unit_stops_before_it_goes_unless_it_has_another_file(host, top, other
     assert not (host.folder / top / "systemd/system/mail.service").exists()
 
 
+def test_a_unit_stops_if_all_of_its_files_go(host):
+    host.converge(*(f"write('$/{top}/systemd/system/mail.service', 'unit')" for top in ("etc", "lib")))
+    host.converge()
+    assert "systemctl stop mail.service" in host.calls and host.look() == {}
+
+
 def test_the_removal_of_a_role_spares_what_another_one_spells_differently(host):
     (host.folder / "bin/tools").mkdir()
     host.record = Record({"former": Resources(paths=(f"{host.folder}/bin/tools", f"{host.folder}/bin/old"))})
