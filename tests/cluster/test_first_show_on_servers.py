@@ -193,7 +193,7 @@ def test_the_message_and_the_manual_end_an_incident_on_air(team: Team, incident:
 
 
 def test_votes_are_stored_while_a_host_is_lost_on_air(team: Team) -> None:
-    team.second.run(OPEN)
+    team.second.run(f"{OPEN} --keep-votes")  # the show is in its lead time
     team.vote(60)
     team.centre.cut_power(ADDRESSES[STOPPED])
     team.vote(60)
@@ -237,7 +237,7 @@ def test_the_result_is_exact_and_becomes_final_when_a_lost_collector_is_given_up
         topology["groups"]["collector"]["hosts"].pop()
     assert ABANDONED in team.second.run("primetime ledger accept --yes")
     assert not team.second.json(RESULT, code=3)["final"]
-    result = team.second.json(f"{RESULT} --yes", code=3)  # the collector's votes may be missing
+    result = team.second.json(f"{RESULT} --as-counted", code=3)  # the collector's votes may be missing
     counted = Counter(vote["choice"] for vote in team.votes if vote["has_token"])
     assert (result["final"], result["votes"], result["unverified"]) == (True, counted, len(team.votes) // 10)
     team.result = result

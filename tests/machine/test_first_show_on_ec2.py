@@ -165,7 +165,7 @@ def test_the_new_member_equals_the_changed_one(team: Team) -> None:
 
 def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
     """The guards keep both collectors for the poll, so the account's administrator lets one of them go."""
-    team.first.run(f"{OPEN} --yes")  # the show is days away
+    team.first.run(f"{OPEN} --keep-votes")  # the show is days away
     team.vote(100)
     for member in team.aws.members():
         team.aws.shell(member, """grep -rqa '"poll":"final"' /var/spool/primetime""")

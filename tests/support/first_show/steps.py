@@ -27,7 +27,7 @@ POLL = "final"
 TOKEN_KEY = "3f9c1e7a5b2d4f608a1c3e5b7d9f0a2c"
 POLLS = "docs/run/polls.md"
 DECLARED_POLLS = yaml.safe_load(texts(POLLS, "yaml")[0])
-OPEN, CLOSE, RESULT = (line.replace("quiz-20261121", SHOW) for line in block_with(POLLS, "poll open"))
+OPEN, CLOSE, RESULT = (line.replace("quiz-20261231", SHOW) for line in block_with(POLLS, "poll open"))
 _ISSUE = f"""
 new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 200"
 $new -keyout root.key -out root.pem -subj /CN=root -addext keyUsage=keyCertSign
