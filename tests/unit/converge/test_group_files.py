@@ -179,10 +179,10 @@ def renamed(project, stem):
 
 
 def test_a_topology_gets_the_file_named_after_its_own_below_that_of_its_name(project):
-    files = {"production": {"redis_maxmemory_mb": 90, "redis_port": 1}, "tv": {"redis_port": 2}}
+    files = {"production": {"redis_maxmemory_mb": 90, "redis_port": 6381}, "tv": {"redis_port": 6382}}
     declare(project, {"cache": "redis"}, files)
     topology = renamed(project, "production")
-    assert topology.settings == {"redis_maxmemory_mb": 90, "redis_port": 2}
+    assert topology.settings == {"redis_maxmemory_mb": 90, "redis_port": 6382}
     assert idle_settings.warnings(topology) == declarations.read().problems == []
 
 
