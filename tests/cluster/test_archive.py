@@ -3,10 +3,14 @@
 import json
 from typing import Any
 
+import pytest
+
 from primetime.core.waiting import wait_for
 from primetime.storage.receipts import unwrap
 from tests.conftest import Demo
 from tests.support.waiting import CLUSTER_S
+
+pytestmark = pytest.mark.release
 
 SHOW, PLACE = "quiz-20261121", "hdfs:///archives/test"  # the one that `demo` has rehearsed
 

@@ -7,6 +7,8 @@ import pytest
 from tests.conftest import Demo
 from tests.support.docs.operations_page import commands
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:

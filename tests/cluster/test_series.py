@@ -21,6 +21,8 @@ from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
+pytestmark = pytest.mark.release
+
 FIRST = datetime.now(UTC) - timedelta(weeks=2, minutes=5)
 OLDEST, MIDDLE, ON_AIR = (f"quiz-{FIRST + timedelta(weeks=week):%Y%m%d}" for week in range(3))
 CHOICES = {OLDEST: "aaaab", MIDDLE: "bbbaa", ON_AIR: "abbbb"}  # of the viewers u-0 to u-4
@@ -124,7 +126,6 @@ def test_the_oldest_is_deleted_and_the_others_stay(cli):
     assert [reported(cli, show) for show in (MIDDLE, ON_AIR)] == [{"a": 2, "b": 3}, {"a": 1, "b": 4}]
 
 
-@pytest.mark.release
 def test_dropped_tables_return_from_a_snapshot_without_a_viewer_who_was_forgotten_since(cli, inventory):
     events = cli.run("events", ON_AIR).stdout
     vote(inventory, ON_AIR, "b", 8, first_viewer=5)

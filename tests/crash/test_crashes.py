@@ -22,6 +22,8 @@ from tests.conftest import Cli
 from tests.support import seeds
 from tests.support.waiting import TIMEOUT_S, stretch
 
+pytestmark = pytest.mark.release
+
 STAGES = ("install", "machines", "converge", "verify")  # of the small topology
 QUICK = ("converge", "Ctrl-C")  # in `test --hosts`
 
@@ -175,7 +177,6 @@ def test_a_small_demo_continues_after_an_end_at_a_random_moment(small, stage, ho
     end_and_go_on(small, stage, how, from_nothing)
 
 
-@pytest.mark.release
 @pytest.mark.parametrize(
     ("stage", "how"),
     list(zip(("rehearse", "seed", "converge"), ENDINGS, strict=True)),

@@ -11,6 +11,8 @@ from libcloud.compute.base import Node
 
 from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
 
+pytestmark = pytest.mark.release
+
 PREFIX = f"test-nspawn-caps-{os.getpid()}"
 # Spins for two seconds of wall time and prints the part of one CPU that it had.
 SPIN = """python3 -c '

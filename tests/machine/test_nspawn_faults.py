@@ -21,6 +21,8 @@ from primetime.drivers.nspawn import leftovers
 from tests.support.hosts.nspawn_hosts import create, driver_of, ssh
 from tests.support.waiting import stretch, wait_for
 
+pytestmark = pytest.mark.release
+
 PREFIX = f"test-nspawn-faults-{os.getpid()}"
 DELAY_MS = 150
 ROUND_TRIPS_S = 4 * DELAY_MS / 1000  # to connect, and to be greeted

@@ -14,6 +14,8 @@ from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
 from tests.support.hosts.nspawn_hosts import create, driver_of, ssh, state_of
 
+pytestmark = pytest.mark.release
+
 PREFIX = f"test-nspawn-snapshots-{os.getpid()}"
 # Everything that a test or a package leaves, less what each boot writes: path, mode, owner, size, target; and contents.
 LIST = r"""find / -xdev \( -path /var/log -o -path /var/tmp -o -path /tmp -o -path /var/lib/systemd \) -prune -o \

@@ -22,7 +22,7 @@ from tests.support.hosts.server_with_past import Past
 from tests.support.servers import hudson
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.random_order(disabled=True)
+pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PREFIX, NODE = "10.47.187", "show-1"
 SMALL = ["collector", "redis", "monitoring"]
@@ -178,7 +178,6 @@ class TestFromClaimToPurge:
         assert site.past.run("sysctl -n net.ipv4.tcp_max_syn_backlog") == "1024"
 
 
-@pytest.mark.release
 @pytest.mark.needs("history")
 def test_a_server_of_version_0_3_0_gets_its_settings_back(tmp_path_factory):
     with prepared(["collector", "redis"], tmp_path_factory) as site:

@@ -6,6 +6,7 @@ from primetime.core.paths import HOME_VARIABLE
 from primetime.core.waiting import FACTOR_VARIABLE
 from tests.support import waiting
 from tests.support.runner.suite_speed import measure_time_factor
+from tests.support.suite import shards
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -22,9 +23,10 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item):
-    """Give the factor to the tested commands too, except in the tests of .ci/run, which wait for time-outs."""
+    """Give the factor to the commands of slow tests on hosts too. Some of the other tests wait for time-outs."""
+    is_on_hosts = not shards.matches(item.nodeid, shards.LOCAL)
     with pytest.MonkeyPatch.context() as patch:
-        if item.get_closest_marker("release"):
+        if is_on_hosts and item.get_closest_marker("release"):
             patch.setenv(FACTOR_VARIABLE, str(waiting.factor))
         return (yield)
 

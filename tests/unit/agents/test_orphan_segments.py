@@ -15,6 +15,8 @@ from primetime.storage.spool.segment_reader import Closed
 from tests.support.shipper.orphans import close_orphans
 from tests.support.shipping import SPOOL, Writer, event, record
 
+pytestmark = pytest.mark.merge
+
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)
 
 

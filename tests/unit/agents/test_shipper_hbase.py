@@ -12,6 +12,8 @@ from primetime.storage.spool.directory import SegmentId, Spool
 from tests.support.shipper.hbase_sink import FIRST, SECOND, empty, ended, outcome, ship, sink
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, ShipperKilled, Writer, event, record
 
+pytestmark = pytest.mark.merge
+
 BAD = b'{"id":"nonsense","show":"%s","pos_ms":1}' % SHOW.encode()
 
 

@@ -26,7 +26,7 @@ from primetime.providers import downloads
 from tests.support.projects import Project
 from tests.support.wheels import publish
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 WHEEL = "rules-1-py3-none-any.whl"
 PROJECT = '[project]\nname = "shop"\nversion = "1"\nrequires-python = ">=3.11"\ndependencies = [%s]\n'
@@ -429,7 +429,6 @@ def test_poetry_s_lock_must_meet_the_project_s_constraint(app, constraint, is_me
         PYTHON.other_inputs(app)
 
 
-@pytest.mark.release  # it downloads hatch-vcs
 def test_a_package_takes_its_version_from_git_s_tags(app, monkeypatch):
     monkeypatch.delenv("PIP_NO_INDEX")
     project = '[project]\nname = "shop"\ndynamic = ["version"]\n[tool.hatch.version]\nsource = "vcs"\n'

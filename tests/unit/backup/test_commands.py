@@ -32,6 +32,8 @@ from tests.support.archived_show import quiet
 from tests.support.backed_up_cluster import Cluster
 from tests.support.backups import SHOWS, TOPOLOGY, Store
 
+pytestmark = pytest.mark.merge
+
 
 @pytest.fixture
 def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Cluster:

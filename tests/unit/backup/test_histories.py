@@ -19,7 +19,7 @@ from primetime.storage.tables import erasures
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, reset_clock, restored
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 shows, viewers = st.sampled_from(SHOWS), st.sampled_from(["anna", "ben", "cleo", "dora", "emil"])
 

@@ -17,6 +17,8 @@ from primetime.workflows import restore, secrets
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, back_up, restored
 
+pytestmark = pytest.mark.merge
+
 SECOND, THIRD, BUCKET = keys.new(), keys.new(), "s3://backups/shows"
 
 

@@ -31,7 +31,7 @@ from primetime.topology.shows.schedule import Broadcast
 from primetime.workflows.secrets import set_secret
 from tests.support.servers.tls_server import check_certificate, presenting
 
-pytestmark = pytest.mark.needs("openssl")
+pytestmark = [pytest.mark.merge, pytest.mark.needs("openssl")]
 
 P256 = "-newkey ec -pkeyopt ec_paramgen_curve:P-256"
 LEAF = "-CA issuer.pem -CAkey issuer.key -addext subjectAltName=DNS:vote.test"

@@ -13,7 +13,7 @@ from primetime.core.paths import child_environment
 from primetime.drivers.nspawn.state import NodeRecord
 from primetime.drivers.ssh.login import folder_of
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="local hosts need Linux")
+pytestmark = [pytest.mark.merge, pytest.mark.skipif(sys.platform != "linux", reason="local hosts need Linux")]
 
 TOPOLOGY = """\
 name: swift

@@ -22,6 +22,8 @@ from roles.hbase.settings import HbaseRegionserver
 from tests.support.guarded_cluster import declaration
 from tests.support.unit_states import verdict
 
+pytestmark = pytest.mark.merge
+
 
 @pytest.fixture
 def run(monkeypatch, capsys, no_local_hosts):

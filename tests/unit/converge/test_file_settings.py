@@ -21,6 +21,8 @@ from tests.support import settings_files
 from tests.support.hosts.noted_hosts import Recorded, RecordingConnector, prepare
 from tests.support.settings_files import inventory_of
 
+pytestmark = pytest.mark.merge
+
 APART = (
     *("collector shipper", "balancer", "redis", "warehouse", "monitoring", "logs/store", "collectd/receiver", "nagios"),
     *("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"),

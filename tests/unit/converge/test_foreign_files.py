@@ -28,6 +28,8 @@ from primetime.topology import as_processes, load
 from tests.support.project_deploys import prepared, run
 from tests.support.removal import apply, confine_server, preview
 
+pytestmark = pytest.mark.merge
+
 ROLE = """
 for folder in ("home/editor", "var/lib/rundowns", "var/lib/new", "mnt/media"):
     files.directory(f"{root}/{folder}", mode="700")

@@ -23,6 +23,8 @@ from primetime.topology.needed_settings import NEEDED_BY
 from primetime.topology.secrets import topology as secrets
 from tests.support.settings_files import declare, inventory_of
 
+pytestmark = pytest.mark.merge
+
 CACHES = {"cache": "redis", "edge": "collector", "inner": "collector"}
 ON_EC2 = {
     "provider": "ec2",

@@ -28,7 +28,7 @@ from primetime.converge.operations import secret_file
 from primetime.converge.origins import parts_of
 from primetime.topology.secrets.value import Value
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 NAME = "here"
 

@@ -19,6 +19,8 @@ from primetime.rolespec import role_folders
 from primetime.topology import load
 from tests.support.project_deploys import HEAD, outcomes, prepared, run
 
+pytestmark = pytest.mark.merge
+
 TOPOLOGY = (
     "name: t\nprovider: nspawn\nimage: bookworm\nshows: [a]\ngroups: {a: {roles: [%s], count: 1, memory_mb: 128}}"
 )

@@ -24,6 +24,8 @@ from primetime.topology import inventory_groups, load, parse
 from tests.support.project_deploys import prepared, run
 from tests.support.removal import apply, preview
 
+pytestmark = pytest.mark.merge
+
 
 def declaring(**roles: str) -> Inventory:
     groups = "".join(f"  {name}: {{roles: [{text}], count: 1, memory_mb: 2048}}\n" for name, text in roles.items())

@@ -8,6 +8,8 @@ import pytest
 
 from primetime.core.paths import REPO
 
+pytestmark = pytest.mark.merge
+
 # This needs a process of its own, because the import of pyinfra_cli patches the standard library for gevent.
 REPORT = """
 import json, sys

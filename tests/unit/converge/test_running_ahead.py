@@ -20,6 +20,8 @@ from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.scheduler import run_ops
 from primetime.converge.operations import system_group
 
+pytestmark = pytest.mark.merge
+
 SWITCHES = 200  # of greenlets during each command of the slow host; the fast one needs a few for an operation
 
 

@@ -29,7 +29,7 @@ from primetime.converge.engine.scheduler import run_ops
 from primetime.converge.engine.skip_dependents import Dependants
 from primetime.converge.origins import Origin
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 GROUPS = {
     "redis": ["cache-1", "cache-2", "store-1"],

@@ -22,7 +22,7 @@ from primetime.drivers.aws import credentials
 from primetime.drivers.aws.credentials import find
 from tests.support.aws.isolation import NO_METADATA
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 CONFIG = """\
 [profile sso]

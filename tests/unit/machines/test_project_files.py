@@ -14,6 +14,8 @@ from primetime.providers.ec2.boot import config_bundle
 from primetime.topology import load
 from tests.support.small_cluster import TEXT
 
+pytestmark = pytest.mark.merge
+
 DEPLOY = "roles/agent/deploy.py"
 AROUND = ("data/a.conf", "data/b.txt", "files/motd", ".env", "data/.env", "roles/agent/.env", "keys/id", "app/x")
 

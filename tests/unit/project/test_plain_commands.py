@@ -11,6 +11,8 @@ from primetime.core.paths import REPO, child_environment
 from primetime.project.scaffolds import new_project
 from primetime.rolespec import role_folders
 
+pytestmark = pytest.mark.merge
+
 APPEND = "from pyinfra.operations import files, server\nserver.shell('echo {} >>order')\n"
 UPLOAD = "files.put(src='files/text', dest='{}/copy')\n"
 WITHOUT_HOSTS = """

@@ -40,7 +40,7 @@ from tests.support import counter_role
 from tests.support.docs.documented import texts
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 EVERY = [*(role for role in BUILT_IN_ROLES if role not in WHEN_NAMED), "counter", "second"]
 EC2 = ("--ec2", "--region", "eu-west-1", "--controllers", "203.0.113.7/32")

@@ -26,6 +26,8 @@ from primetime.topology import Topology, parse
 from tests.support import production as built_in
 from tests.support.projects import Project
 
+pytestmark = pytest.mark.merge
+
 FILE = "inventories/tv.yml"
 PRODUCTION = built_in.PRODUCTION.replace("name: production", "name: tv")
 SERVERS = """\

@@ -17,6 +17,8 @@ from primetime.providers.ec2.resources.traffic import ingress
 from primetime.topology import parse
 from tests.support.aws.topologies import NOW, TEXT, steps, topology, world
 
+pytestmark = pytest.mark.merge
+
 HTTPS = "{collector_certificate: given, collector_plain: on}"
 
 

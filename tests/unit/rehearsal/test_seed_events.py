@@ -13,6 +13,8 @@ from primetime.rehearsal.ids import started_ms
 from primetime.rehearsal.seeding import seed_events
 from primetime.storage.classify import Rejected, select
 
+pytestmark = pytest.mark.merge
+
 SHOW = "quiz-20261114"
 
 

@@ -13,6 +13,8 @@ import primetime
 from primetime.core.paths import REPO
 from primetime.workflows.commands import COMMANDS
 
+pytestmark = pytest.mark.merge
+
 # From the bottom up; primetime/__init__.py says what each is for.
 ORDER = (
     *(

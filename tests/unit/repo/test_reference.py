@@ -19,6 +19,8 @@ from tests.support.docs.documented import texts
 from tests.support.docs.reference import COMMAND, api, settings
 from tests.support.docs.reference.markup import comments, prose, table
 
+pytestmark = pytest.mark.merge
+
 GENERATED = ("alerts.md", "api.md", "options.md", "roles.md", "settings.md", "show-ready.md")
 
 

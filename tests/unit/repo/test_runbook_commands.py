@@ -17,6 +17,8 @@ from tests.support.docs import first_show_page
 from tests.support.docs.operations_page import REPAIRS, page
 from tests.support.guarded_cluster import KEY
 
+pytestmark = pytest.mark.merge
+
 OWNERS = {unit: group for group, each in settings_classes().items() for unit in each.services}
 OWNERS |= dict.fromkeys(("primetime-hdfs-copies", "primetime-hdfs-merge", "primetime-hdfs-wals"), "hdfs_namenode")
 JOBS = {path.name.partition(".")[0]: path.parent.name for path in REPO.glob("templates/*/primetime-*.service*")}

@@ -15,6 +15,8 @@ from primetime.core.paths import REPO
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import load
 
+pytestmark = pytest.mark.merge
+
 PROGRAMS = REPO / "primetime/agents/standalone"
 ROLES = sorted(path.parent.name for path in (REPO / "roles").glob("*/settings.py"))
 

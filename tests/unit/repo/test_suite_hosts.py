@@ -13,6 +13,8 @@ from primetime.drivers.nspawn import cgroup, leftovers, state
 from tests.support.runner import suite_hosts
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.merge
+
 EARLIER, LATER = (suite_hosts.PREFIX + name for name in ("staging-of-a-user", "later-of-a-user"))
 
 

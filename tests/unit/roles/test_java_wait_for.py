@@ -11,7 +11,7 @@ import pytest
 from primetime.core.paths import REPO
 from tests.support.servers.zookeeper_stub import ALONE, answering
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 SERVING = b"Zookeeper version: 3.8.4\nMode: follower\nNode count: 5\n"
 

@@ -8,6 +8,8 @@ import pytest
 
 from tests.support.log_host import Host
 
+pytestmark = pytest.mark.merge
+
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):

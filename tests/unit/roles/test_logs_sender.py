@@ -18,6 +18,8 @@ from primetime.agents.standalone.logs.journal_entries import Stream, count_misse
 from primetime.core.paths import REPO
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.merge
+
 PROGRAM = REPO / "primetime/agents/standalone/logs/sender.py"
 
 

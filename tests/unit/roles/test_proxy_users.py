@@ -16,6 +16,8 @@ from primetime.topology.secrets import topology as secrets
 from roles.hbase import tables
 from tests.support.hosts.noted_hosts import prepare
 
+pytestmark = pytest.mark.merge
+
 PASSWORD = "password-of-the-proxy"
 TOPOLOGY = """{name: test-proxy, provider: nspawn, image: bookworm, partial: true, notify: {page: pagerduty},
 shows: [{name: quiz, start: "2026-11-21 20:15", time_zone: UTC, lasts: 1h, updates: 1000, within: 5s, repeat: weekly}],

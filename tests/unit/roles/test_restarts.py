@@ -22,7 +22,7 @@ from primetime.converge.restart import UNITS
 from tests.support.hosts.every_role import declare_every_role, prepared
 from tests.support.hosts.noted_hosts import RecordingConnector
 
-pytestmark = pytest.mark.usefixtures("no_local_hosts")
+pytestmark = [pytest.mark.merge, pytest.mark.usefixtures("no_local_hosts")]
 
 COMPARED = re.compile(r"^find (.+?) (?:-type f -newermt|-newer) ")
 WRITTEN = re.compile(r"^(/\S+)$| && mv \S+\.new (\S+)$")  # an upload, or a secret

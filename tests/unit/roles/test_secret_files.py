@@ -13,7 +13,7 @@ from primetime.topology.secrets import topology as secrets
 from roles.monitoring import company
 from tests.support.hosts.every_role import declare_every_role, prepared
 
-pytestmark = pytest.mark.usefixtures("no_local_hosts")
+pytestmark = [pytest.mark.merge, pytest.mark.usefixtures("no_local_hosts")]
 
 
 def test_no_secret_s_file_is_readable_by_others(tmp_path):

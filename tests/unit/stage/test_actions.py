@@ -18,7 +18,7 @@ from primetime.workflows.control.snapshot import ActionState, Proof, Queue, Snap
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usefixtures("no_local_hosts")
+pytestmark = [pytest.mark.merge, pytest.mark.usefixtures("no_local_hosts")]
 
 
 @pytest.fixture(autouse=True)

@@ -30,6 +30,8 @@ from tests.support.shipping import SHOW
 from tests.support.stage_meeting import next_ms
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.merge
+
 
 class Collector(BaseHTTPRequestHandler):
     def do_POST(self):

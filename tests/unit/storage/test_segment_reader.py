@@ -10,6 +10,8 @@ import pytest
 from primetime.storage.spool.segment_reader import Closed, Fault, Live, Sealed, SegmentReader, State
 from tests.support.shipping import RECEIVED_MS, Writer, event, record
 
+pytestmark = pytest.mark.merge
+
 GROUPS = [[event(1)], [event(2), event(3)], [event(4, more=',"data":{"long":"' + "x" * 50 + '"}'), event(5)]]
 EVENTS = [event for group in GROUPS for event in group]
 RECORDS = [record(seq, group, unverified=seq - 1) for seq, group in enumerate(GROUPS, 1)]  # a P1 and two P2

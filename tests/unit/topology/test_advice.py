@@ -14,6 +14,8 @@ from tests.support.advice import follow
 from tests.support.edited_topologies import EC2, LOCAL, REMOVED, SERVERS, paths_in, problems, with_value
 from tests.support.valid_topology import GOOD
 
+pytestmark = pytest.mark.merge
+
 # Refusals that name no value to write, because only the user knows it.
 WITHOUT_A_VALUE = re.compile(
     r"the keys of |declare at least one|declare fewer|write roles, |write name and source|write another one"

@@ -19,6 +19,8 @@ from tests.support.aws.topologies import NOW, TEXT
 from tests.support.aws.valid_topology import COMPANY_KEYS
 from tests.support.aws.worker_topologies import with_workers
 
+pytestmark = pytest.mark.merge
+
 COMPANY = with_workers().replace("count: 2,", "count: 2, addresses: [10.40.0.9, 10.40.2.9],") + COMPANY_KEYS
 ACCOUNT = Account("123456789012", "aws")
 

@@ -21,6 +21,8 @@ from tests.support.first_show.steps import move_show
 from tests.support.projects import Project
 from tests.support.team import new_key
 
+pytestmark = pytest.mark.merge
+
 [STAGING] = (text for text in texts("docs/hosts/topology.md", "yaml") if "extends:" in text and "nspawn" in text)
 REAL = ("example.org", "company-backups", "pagerduty", "slack", "10.0.1.", "10.40.", "203.0.113", "eu-central")
 BOTH = pytest.mark.parametrize("text", [page.EC2, page.SERVERS], ids=["ec2", "ssh"])

@@ -20,6 +20,8 @@ from primetime.topology import load, parse
 from primetime.topology.shows.needed_hosts import find_shortages
 from tests.support.production import PRODUCTION
 
+pytestmark = pytest.mark.merge
+
 NOW = datetime.now(UTC)
 QUIZ = {"name": "quiz", "start": f"{NOW + timedelta(days=3):%F %R}", "time_zone": "UTC", "lasts": "90m"}
 MILLION = QUIZ | {"updates": 10**6, "within": "5s"}

@@ -5,12 +5,15 @@ import random
 import subprocess
 import sys
 
+import pytest
 import yaml
 
 from primetime.core.paths import REPO
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import NodeSpec, inventory_groups, load
 from tests.support import seeds
+
+pytestmark = pytest.mark.merge
 
 TOPOLOGIES = 60
 STORE = ("zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift")

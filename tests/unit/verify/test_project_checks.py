@@ -18,7 +18,7 @@ from primetime.verify.port_matrix import Network
 from tests.support.compared_checks import cases_in, expected, write_samples
 from tests.support.projects import Project
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 NODES = [
     LiveNode("a-1", "", ("base", "trial", "hdfs", "hdfs_namenode", "hdfs_datanode"), {}, ""),
@@ -198,7 +198,6 @@ def test_check_names_what_would_not_run(project):
     assert "the built-in role base does not read it" in "".join(role_checks.warnings())
 
 
-@pytest.mark.release
 @pytest.mark.parametrize(
     "files",
     [

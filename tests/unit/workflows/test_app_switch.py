@@ -18,6 +18,8 @@ from primetime.workflows.app import deploy, differences, hosts, switch
 from primetime.workflows.app.advice import next_steps
 from primetime.workflows.app.visit import Visit
 
+pytestmark = pytest.mark.merge
+
 TOPOLOGY = """\
 name: shop
 provider: nspawn

@@ -27,7 +27,7 @@ from tests.support.clones import BOTH, ONE, OTHER, READMITS, REVOKED, first_clon
 from tests.support.guarded_cluster import KEY, declaration
 from tests.support.team import commit, git
 
-pytestmark = pytest.mark.merge
+pytestmark = pytest.mark.release
 
 START_PROCESS = subprocess.Popen._execute_child  # GuardedCluster starts only git
 

@@ -28,6 +28,8 @@ from tests.support.shipping import SPOOL, Writer, event
 from tests.support.simulated_ec2.hooks import giving
 from tests.support.suite.capabilities import require
 
+pytestmark = pytest.mark.release
+
 TAGS = {OWNER: "evening", NAME: "collector"}
 ZONE = f"{REGION}a"
 CALLS = 7  # of one guard, from the look that finds a volume to its deletion

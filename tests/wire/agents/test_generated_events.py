@@ -52,6 +52,8 @@ from tests.support.servers.redis_server import RedisServer
 from tests.support.shipper.warehouse_sink import ship_events
 from tests.support.shipping import SHOW, MemoryHbase, Writer, event, vote
 
+pytestmark = pytest.mark.release
+
 LATER_SHOW = "quiz-20261128"
 KEY = "A" * 43 + "="
 PLAIN = [

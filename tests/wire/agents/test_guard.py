@@ -47,6 +47,8 @@ from tests.support.shipper.process import Shipper
 from tests.support.shipping import Writer, event
 from tests.support.waiting import stretch
 
+pytestmark = pytest.mark.release
+
 GROUP = "evening-collector"
 DONE = b"<R/>"
 

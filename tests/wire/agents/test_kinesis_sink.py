@@ -24,6 +24,8 @@ from tests.support.shipper.process import TIMEOUT_S, Shipper, fill
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 STREAM = "quiz-events"
 
 

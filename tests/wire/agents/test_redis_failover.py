@@ -15,6 +15,8 @@ from tests.support.servers.redis_sentinels import Replicated
 from tests.support.shipping import SHOW, SPOOL, Writer, event
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 SEGMENTS, EVENTS = 60, 200
 
 

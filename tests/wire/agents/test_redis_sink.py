@@ -19,8 +19,6 @@ from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, ShipperKilled, Writer, event, record, vote
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
-pytestmark = pytest.mark.quick
-
 SOURCE = f"{SPOOL}-w00"
 POSITION = f"position:{SOURCE}"
 

@@ -24,6 +24,8 @@ from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Sh
 from tests.support.broadcasts import WEEKS, config, deliver, event, opened, votes
 from tests.support.servers.postgres_server import PostgresServer
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[PostgresServer]:

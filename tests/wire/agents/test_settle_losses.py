@@ -17,6 +17,8 @@ from primetime.ledger.warehouse.status import unsettled_shows
 from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.servers.postgres_server import PostgresServer
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[PostgresServer]:

@@ -16,6 +16,8 @@ from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import Writer, event, shipper_config
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
 def built() -> Path:

@@ -33,6 +33,8 @@ from tests.support.shipper.warehouse_sink import resume, ship_events
 from tests.support.shipping import SHOW, MemoryHbase, Writer, event
 from tests.support.viewers import viewer
 
+pytestmark = pytest.mark.release
+
 RECEIPTS = "SELECT verified, received_ms, resent_ms FROM events ORDER BY id"
 
 

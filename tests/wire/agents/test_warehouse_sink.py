@@ -21,6 +21,8 @@ from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, login, resu
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, ShipperKilled, Writer, event, record
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[PostgresServer]:

@@ -23,6 +23,8 @@ from primetime.drivers.aws.sqs import Message, QueuesDriver
 from tests.support.servers import frames
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 
 class App:
     """An app's worker process: `does` is called with each message, and returns a status."""

@@ -20,6 +20,8 @@ from primetime.workflows import backup
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, restored
 
+pytestmark = pytest.mark.release
+
 OLD, NEW = f"s3://{NAME}/old", f"s3://{NAME}/new"
 
 

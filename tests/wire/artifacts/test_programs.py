@@ -11,7 +11,6 @@ from primetime.artifacts.debs import stanza
 from primetime.core.errors import PrimetimeError
 from tests.support.suite.capabilities import lacks
 
-pytestmark = pytest.mark.quick
 GREETER = programs.ProgramSet("the greeter", (), {"greet": "usr/bin/greet"}, ("greeter",))
 
 

@@ -21,6 +21,8 @@ from primetime.workflows.secrets import set_secret
 from tests.support.servers.pebble import Issuer, acme_server
 from tests.support.servers.tls_server import check_certificate
 
+pytestmark = pytest.mark.release
+
 NAMES = ["vote.internal", "*.vote.internal"]
 BINDINGS = {"first": "-_" * 21 + "A", "second": "k" * 44}
 

@@ -27,6 +27,8 @@ from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.proxy import proxy_before
 from tests.support.servers.pebble import SCHEDULED_RENEWAL, Issuer, acme_server, route53_zone
 
+pytestmark = pytest.mark.release
+
 NAMES, DIRECTORY = ["vote.internal"], "https://acme.test/directory"
 PARAMETER = "/primetime/evening/collector_certificate"
 TOPOLOGY = """\

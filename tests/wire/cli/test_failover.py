@@ -32,7 +32,7 @@ from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_sentinels import PASSWORDS, Replicated
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usefixtures("no_local_hosts")
+pytestmark = [pytest.mark.release, pytest.mark.usefixtures("no_local_hosts")]
 
 OLD, SHOW = SHOWS
 STOPPED_GATEWAY = "127.0.77.9"

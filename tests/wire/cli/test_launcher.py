@@ -17,6 +17,8 @@ from primetime.core.paths import REPO
 from tests.support.shell import rust_tools
 from tests.support.suite.capabilities import require
 
+pytestmark = pytest.mark.release
+
 COMMON = ("sh", "cat", "cut", "dirname", "readlink", "id", "mkdir", "rm", "df", "awk", "date", "grep", "xargs", "ln")
 # Creates environments whose Python prints what it is, and installs nothing.
 PYTHON = """#!/bin/sh
@@ -202,7 +204,6 @@ def test_ctrl_c_ends_every_pip_of_a_first_start(first_start) -> None:
         assert launcher.communicate(timeout=60)[0] == ""  # each pip holds these pipes until it ends
 
 
-@pytest.mark.release
 @pytest.mark.needs("mmdebstrap")
 def test_a_first_start_with_the_rust_coreutils_prints_no_error(first_start, tmp_path: Path, monkeypatch) -> None:
     rust_tools.link_coreutils(tmp_path / "rust")

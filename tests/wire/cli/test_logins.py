@@ -30,7 +30,7 @@ from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.ssh_servers import GATE, ROLES, STORE, SshServers
 from tests.support.suite.shards import marks
 
-pytestmark = pytest.mark.needs("ssh")
+pytestmark = [pytest.mark.release, pytest.mark.needs("ssh")]
 
 LINES = {
     "ssh": "ssh redis-1 -- true",

@@ -23,6 +23,8 @@ from tests.support.servers import mariadb_server
 from tests.support.servers.postgres_server import PORT, PostgresServer
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 SHOW = "quiz-1"
 NESTED: Any = "deep"
 for _ in range(60):

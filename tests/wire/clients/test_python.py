@@ -26,6 +26,8 @@ from tests.support.recorded_data import unpack
 from tests.support.servers.collector_server import SHOW, Server, collector
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 # argv: outbox, address, how many. Prints each id once `send` has returned, and stays.
 SENDER = """
 import sys, time

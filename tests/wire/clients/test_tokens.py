@@ -15,6 +15,8 @@ from tests.support.python_client import load, viewer_token
 from tests.support.servers.collector_server import SHOW, collector, event
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 # Around the manual's code. The backend sees the `viewers` in turn, and then repeats the last one.
 BEFORE = """
 import { createServer } from "node:http"

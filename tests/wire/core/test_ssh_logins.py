@@ -24,7 +24,7 @@ from primetime.core.ssh.forward import SocketForward, is_prohibited
 from tests.support.servers.ssh_servers import GATE, SshServers
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.quick, pytest.mark.needs("ssh")]
+pytestmark = pytest.mark.needs("ssh")
 
 NODE = "store-1"
 PROGRAM = """

@@ -15,8 +15,6 @@ from tests.support.servers.collector_server import TIMEOUT_S, Server, collector,
 from tests.support.system_calls import traced
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 FAILS, RAISES = 'return nil, "injected", 5', 'error("injected")'
 BLOCKS = 'while is_on() do os.execute("sleep 0.05") end'
 # Follows `local LIBRARY = require ...`, so it affects the calls of one module only.

@@ -12,6 +12,8 @@ from tests.support.servers.collector_server import Server, collector, compact, e
 from tests.support.system_calls import traced
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture
 def server() -> Iterator[Server]:

@@ -37,6 +37,8 @@ from tests.support.servers.process_cluster import process_cluster
 from tests.support.shipping import SHOW
 from tests.support.waiting import CLUSTER_S, wait_for
 
+pytestmark = pytest.mark.release
+
 VOTERS = 3000
 WAYS = HERE, THERE, KILLED = "here", "there", "killed"
 STORE = ["zookeeper", "hdfs/namenode", "hdfs/datanode", "hbase/master", "hbase/regionserver", "hbase/thrift"]
@@ -143,7 +145,6 @@ def test_a_report_is_equal_and_its_keys_stay_in_the_cluster(cluster):
     assert max(on_host.received, killed.received) < 50_000 < 100 * VOTERS < here.received
 
 
-@pytest.mark.release
 def test_the_ledger_is_equal_also_with_a_rehearsal_that_only_this_machine_knows(cluster):
     cluster.run("rehearse", "--show", "quiz-20261114", "--updates", 100, "--in", "1s")
     spool = cluster.node("collector-1").folder / SPOOL
@@ -154,7 +155,6 @@ def test_the_ledger_is_equal_also_with_a_rehearsal_that_only_this_machine_knows(
         common_answer([run(cluster, way, "ledger", *words) for way in (HERE, THERE)])
 
 
-@pytest.mark.release
 def test_show_ready_checks_the_ledger_without_reading_it_here(cluster, monkeypatch):
     def check_ledger(way):
         cluster.declare(settings=settings_for(way))
@@ -166,7 +166,6 @@ def test_show_ready_checks_the_ledger_without_reading_it_here(cluster, monkeypat
     assert check_ledger(THERE) == here
 
 
-@pytest.mark.release
 def test_the_votes_so_far_are_equal(cluster):
     run(cluster, THERE, "poll", "open", "quiz-20261114", HERE)
     common_answer([run(cluster, way, "poll", "result", "quiz-20261114", HERE, code=3) for way in (HERE, THERE)])
@@ -209,7 +208,6 @@ def test_an_erasure_is_equal(cluster, monkeypatch):
     assert run(cluster, THERE, "forget", "u-0", "u-1", "u-2", "u-3", "--dry-run").data["events"] == {SHOW: 3}
 
 
-@pytest.mark.release
 def test_the_hosts_use_the_bucket_with_their_own_key_and_a_folder_stays_local(cluster, monkeypatch, tmp_path):
     taken = run(cluster, THERE, "backup")
     assert run(cluster, THERE, "backup", "--to", tmp_path).data["events"] == taken.data["events"] > VOTERS
@@ -223,7 +221,6 @@ def test_the_hosts_use_the_bucket_with_their_own_key_and_a_folder_stays_local(cl
     assert on_host.data["changed"] == here.data["files"] > here.data["changed"] == 0
 
 
-@pytest.mark.release
 def test_the_keys_of_a_deleted_show_stay_in_the_cluster(cluster):
     cluster.declare(shows=["quiz-20261114"], seeded=None)
     cluster.run("up")

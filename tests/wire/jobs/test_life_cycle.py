@@ -22,6 +22,8 @@ from primetime.jobs import connection, dispatch
 from tests.support import sample_jobs
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 COMMAND = """
 import signal, sys
 from primetime.core import interrupts

@@ -23,8 +23,6 @@ from tests.support.rehearsal.whole_path import rehearse_on, shipper
 from tests.support.servers.collector_server import SHOW, Server, collector
 from tests.support.waiting import stretch
 
-pytestmark = pytest.mark.quick
-
 PLAN = Plan(SHOW, 400, 0.3, connections=4, stored_deadline_s=0.2)
 
 

@@ -109,6 +109,7 @@ def scene(way: Path_) -> Writer:
     return writer.write(vote(51, "ann", "blue", 200), vote(52, "bob", "blue", 200), event(1), unverified=unverified)
 
 
+@pytest.mark.release
 def test_right_counts_have_no_differences(way: Path_) -> None:
     scene(way).seal()
     way.ship()
@@ -116,7 +117,6 @@ def test_right_counts_have_no_differences(way: Path_) -> None:
     assert (found.differences, found.has_differences, way.client.exists(FENCE_KEY)) == ([], False, 0)
 
 
-@pytest.mark.quick
 def test_the_counts_of_0_1_0_match_its_events(way: Path_, tmp_path_factory: pytest.TempPathFactory) -> None:
     folder = unpack("data_of_0.1.0", tmp_path_factory.mktemp("recorded"))
     put_cells(way.hbase, json.loads((folder / "hbase.json").read_text()))
@@ -129,7 +129,6 @@ def test_the_counts_of_0_1_0_match_its_events(way: Path_, tmp_path_factory: pyte
     assert way.reconcile().differences == []
 
 
-@pytest.mark.quick
 def test_a_difference_names_each_store_with_its_own_value(way: Path_) -> None:
     scene(way).seal()
     way.ship()
@@ -164,6 +163,7 @@ SPOILED: dict[str, Callable[[redis.Redis], Any]] = {
 }
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("spoiled", SPOILED)
 def test_differences_are_reported_and_then_corrected(way: Path_, spoiled: str) -> None:
     scene(way).seal()
@@ -178,6 +178,7 @@ def test_differences_are_reported_and_then_corrected(way: Path_, spoiled: str) -
     assert not way.reconcile().has_differences
 
 
+@pytest.mark.release
 def test_events_that_redis_will_still_count_are_no_difference(way: Path_) -> None:
     writer = scene(way)
     way.ship()
@@ -189,6 +190,7 @@ def test_events_that_redis_will_still_count_are_no_difference(way: Path_) -> Non
     writer.die()
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("apply", [False, True])
 def test_events_that_arrive_during_the_comparison_are_counted_once(way: Path_, apply: bool) -> None:
     writer = scene(way)
@@ -211,6 +213,7 @@ def test_events_that_arrive_during_the_comparison_are_counted_once(way: Path_, a
     writer.die()
 
 
+@pytest.mark.release
 def test_counts_and_gaps_are_repaired_after_redis_was_down(way: Path_) -> None:
     scene(way).seal()
     way.ship(way.to_hbase)
@@ -226,6 +229,7 @@ def test_counts_and_gaps_are_repaired_after_redis_was_down(way: Path_) -> None:
     assert not way.reconcile().has_differences
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("position", ["nonsense", "999:0", "0:0", "1:2:3", ""])
 def test_a_corrupt_position_is_repaired_and_counting_continues(
     way: Path_, position: str, monkeypatch: pytest.MonkeyPatch
@@ -244,6 +248,7 @@ def test_a_corrupt_position_is_repaired_and_counting_continues(
     writer.die()
 
 
+@pytest.mark.release
 def test_nothing_changes_if_the_fence_expires(way: Path_) -> None:
     scene(way).seal()
     way.ship()
@@ -270,6 +275,7 @@ class Voters(MemoryHbase):
             yield start, qualifier(cast[7:33], cast), cast, RECEIVED_MS
 
 
+@pytest.mark.release
 def test_votes_of_many_users_are_corrected_with_little_memory(way: Path_) -> None:
     """In memory at once they would take 700 bytes each, 8 MB."""
     way.hbase = Voters(10_000)  # type: ignore[assignment]
@@ -284,6 +290,7 @@ def test_votes_of_many_users_are_corrected_with_little_memory(way: Path_) -> Non
     assert most < 4e6
 
 
+@pytest.mark.release
 def test_many_uncounted_events_need_little_memory(way: Path_) -> None:
     """All at once with their bytes they would take 12 MB."""
     users = 20_000
@@ -300,6 +307,7 @@ def test_many_uncounted_events_need_little_memory(way: Path_) -> None:
     assert most < 7e6
 
 
+@pytest.mark.release
 def test_a_fence_that_expires_during_the_votes_is_reported(way: Path_, monkeypatch: pytest.MonkeyPatch) -> None:
     scene(way).seal()
     way.ship()
@@ -313,12 +321,14 @@ def test_a_fence_that_expires_during_the_votes_is_reported(way: Path_, monkeypat
     assert not way.reconcile().has_differences
 
 
+@pytest.mark.release
 def test_only_one_command_can_reconcile_at_a_time(way: Path_) -> None:
     way.client.set(FENCE_KEY, "another")
     with pytest.raises(PrimetimeError, match="another command is reconciling"):
         way.reconcile()
 
 
+@pytest.mark.release
 def test_hbase_is_waited_for_when_redis_is_ahead(way: Path_) -> None:
     scene(way).seal()
     way.ship(way.to_redis)
@@ -346,6 +356,7 @@ def silent(_: str) -> None:
     pass
 
 
+@pytest.mark.release
 def test_a_replay_stores_and_counts_as_the_shipper_would_have(way: Path_) -> None:
     bury(way.hbase, event(5), BAD, vote(7, "ann", "red", 9))
     done = dead_letters.replay(way.hbase, way.client, "", silent)
@@ -357,6 +368,7 @@ def test_a_replay_stores_and_counts_as_the_shipper_would_have(way: Path_) -> Non
     assert way.hbase.letters()[1] == {"event": BAD, "reason": b"as it was", "received_ms": b"%d" % RECEIVED_MS}
 
 
+@pytest.mark.release
 def test_a_replayed_vote_without_a_valid_token_is_still_counted_apart(way: Path_) -> None:
     ballot = vote(7, "ann", "red", 9)
     letter = deadletters.DeadLetter(SegmentId(SOURCE, 1), 0, 0, RECEIVED_MS, ballot, "as it was", verified=False)
@@ -370,6 +382,7 @@ def state(way: Path_) -> Any:
     return repr(sorted(way.hbase.tables.items())), way.counted(), sorted(way.client.keys("*"))
 
 
+@pytest.mark.release
 def test_a_second_replay_changes_nothing(way: Path_) -> None:
     bury(way.hbase, event(5), BAD)
     dead_letters.replay(way.hbase, way.client, "", silent)
@@ -381,6 +394,7 @@ def test_a_second_replay_changes_nothing(way: Path_) -> None:
     assert state(way)[:2] == before[:2]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("call", range(1, 5))
 def test_the_next_replay_completes_an_interrupted_one(way: Path_, call: int) -> None:
     class Cut(Exception):
@@ -400,6 +414,7 @@ def test_the_next_replay_completes_an_interrupted_one(way: Path_, call: int) -> 
     assert not any(key.startswith("position:deadletter") for key in way.client.scan_iter())
 
 
+@pytest.mark.release
 def test_a_selection_is_a_source_or_one_letter(way: Path_) -> None:
     bury(way.hbase, event(1), event(2))
     bury(way.hbase, event(3), worker=1)
@@ -415,6 +430,7 @@ def test_a_selection_is_a_source_or_one_letter(way: Path_) -> None:
         dead_letters.replay(way.hbase, way.client, f"{SOURCE}/one", silent)
 
 
+@pytest.mark.release
 def test_a_replayed_letter_makes_room_for_another(way: Path_, monkeypatch: pytest.MonkeyPatch) -> None:
     Writer(way.spool, 1).write(BAD, BAD + b" ").seal()
     cap = HbaseSink(Spool(way.spool), way.hbase, settle_s=0, most_dead_letters=1)

@@ -21,6 +21,8 @@ from tests.support.hbase.loopback import running
 from tests.support.polls import SPEC
 from tests.support.show_verdicts import ShowVerdicts
 
+pytestmark = pytest.mark.release
+
 HARMLESS = ["settle", "rehearsal", "drain", "forget", "delete_show", "merge", "take_snapshot", "reconcile", "repair"]
 OUTAGES = ["kill_shipper", "cut_off_hbase", "restart_collector", "kill_redis", "fill_redis"]
 DAMAGE = ["lose_spool", "drop_events", "drop_ledger", "delete_cell", "empty_redis", "return_to_snapshot"]
@@ -138,13 +140,11 @@ def test_a_ledger_row_that_changes_during_a_scan_is_read_whole(store):
         assert [cell[2] for cell in (first, *cells)] == [b"1"] * 400
 
 
-@pytest.mark.release
 def test_no_verdict_claims_more_than_is_true(tmp_path, store):
     random = Random(seeds.seed)
     play(tmp_path, store, random, random_steps(random, STEPS))
 
 
-@pytest.mark.release
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
     random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:

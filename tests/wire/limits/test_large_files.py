@@ -13,6 +13,8 @@ from primetime.core.paths import REPO
 from primetime.topology.parsing import hosts_from
 from tests.support.backups import SHOWS, STORE_TOPOLOGY
 
+pytestmark = pytest.mark.release
+
 TOPOLOGY = f"{STORE_TOPOLOGY}  sql: {{roles: [warehouse], count: 1, memory_mb: 1024}}\n"
 RUNDOWN = f"show audience {SHOWS[1]} --rundown big"
 

@@ -33,8 +33,6 @@ from tests.support.edited_topologies import LOCAL, with_value
 from tests.support.limit_probes import Place, Probe, call, counted, ec2, field, file, letters, local
 from tests.support.servers.collector_server import collector
 
-pytestmark = pytest.mark.quick
-
 KIB, DAY_MS = 1024, 86_400_000
 NOW = datetime(2026, 11, 28, tzinfo=UTC)
 SMALL_NETWORK = {**LOCAL, "network": "10.20.30.0/28"}

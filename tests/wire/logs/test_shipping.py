@@ -22,7 +22,7 @@ from primetime.logs import archive_job, query
 from tests.support import seeds
 from tests.support.waiting import stretch, wait_for
 
-pytestmark = pytest.mark.needs(RECEIVER, "logrotate")
+pytestmark = [pytest.mark.release, pytest.mark.needs(RECEIVER, "logrotate")]
 
 SHOP = query.Query(datetime.fromtimestamp(0, UTC), units=("shop",), of_hosts=())
 ODD = (b"", b" caf\xe9", b"\r", b" \x1b[31mred\x1b[0m", b"\0", b"\n\tat line\n\nMESSAGE=x", b"y" * 5000)

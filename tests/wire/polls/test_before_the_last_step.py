@@ -9,8 +9,6 @@ from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 from tests.support.viewers import viewer
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def studio(tmp_path, server, monkeypatch):

@@ -11,8 +11,6 @@ from primetime.shows.ready.result import NOT_CHECKED, PASSED, Warned
 from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def studio(tmp_path, server, monkeypatch):

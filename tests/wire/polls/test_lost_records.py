@@ -7,8 +7,6 @@ from primetime.storage.spool.directory import ANSWERS_FILE
 from tests.support.polls import CLOSED_MS, Shipper, ballot
 from tests.support.shipping import SHOW, Writer
 
-pytestmark = pytest.mark.quick
-
 
 def publish_without_hbase(shipper):
     shipper.publisher.read_redis()

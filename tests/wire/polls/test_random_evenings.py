@@ -169,7 +169,7 @@ class Evening:
 @pytest.mark.parametrize(
     "seed",
     [
-        pytest.param(0, marks=pytest.mark.quick),
+        0,
         1,
         2,
         3,

@@ -67,7 +67,6 @@ def nginx():
         yield running
 
 
-@pytest.mark.quick
 def test_a_large_request_leaves_no_read_token_in_the_log(nginx):
     answer = nginx.request("POST", f"{PATH}?t=r1.secret", b" " * (nginx.settings.body_max_kb * 1024 + 1))
     assert answer.status == 405 and "r1.secret" not in nginx.log.read_text()

@@ -10,8 +10,6 @@ from tests.support.poll_studio import Studio
 from tests.support.polls import ballot
 from tests.support.servers.collector_server import collector
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def studio(tmp_path, server, monkeypatch):

@@ -27,6 +27,8 @@ from tests.support.aws.retrying import all_resources, until_done
 from tests.support.aws.show_day import EVENING, Crash, crashing, lose, quiet
 from tests.support.aws.topologies import QUIET
 
+pytestmark = pytest.mark.release
+
 
 def services() -> Aws:
     return up_down.services(EVENING)

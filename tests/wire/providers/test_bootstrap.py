@@ -34,6 +34,8 @@ from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.proxy import proxy_before
 from tests.support.aws.show_day import EVENING, quiet
 
+pytestmark = pytest.mark.release
+
 KEY = ("AccessKeyId", "SecretAccessKey")
 PROGRAM = """\
 import json, os, pathlib, sys

@@ -20,6 +20,7 @@ from functools import reduce
 from operator import getitem
 from urllib.parse import unquote
 
+import pytest
 import yaml
 
 from primetime.drivers.aws.connection import AwsConnection
@@ -29,6 +30,8 @@ from primetime.providers.ec2.planning import preview
 from primetime.topology import parse
 from tests.support.aws.every_kind import prepare_every_kind
 from tests.support.aws.show_day import count_writes, quiet
+
+pytestmark = pytest.mark.release
 
 NOT_COMPARED = (  # patterns of AWS's calls and their parameters
     # They belong to the request, and AWS does not keep them as properties.

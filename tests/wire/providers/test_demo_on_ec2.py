@@ -25,6 +25,8 @@ from tests.support.aws.moto_server import IMAGE, Moto
 from tests.support.aws.show_day import Crash, crashing, quiet
 from tests.support.simulated_ec2.hooks import Hooks
 
+pytestmark = pytest.mark.release
+
 END = (datetime.now(UTC) + timedelta(hours=4)).replace(microsecond=0)
 
 

@@ -15,7 +15,6 @@ from tests.support.hosts.live_page import ask
 from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.waiting import CLUSTER_S, wait_for
 
-pytestmark = pytest.mark.quick
 SEEDED = "quiz-20261114"
 QUESTION = "Who should win tonight?"
 

@@ -23,6 +23,8 @@ from primetime.topology import parse
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.small_cluster import TEXT, topology, up
 
+pytestmark = pytest.mark.release
+
 NAME = "vote.example.org"
 MARKER = f"_primetime.{NAME}"
 NAMED = topology(f"dns: {NAME}")

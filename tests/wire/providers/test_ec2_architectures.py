@@ -29,6 +29,8 @@ from primetime.workflows.app import deploy
 from tests.support.aws.moto_server import ARM, IMAGE, Moto
 from tests.support.aws.proxy import Proxy, proxy_before
 
+pytestmark = pytest.mark.release
+
 HEAD = """\
 name: evening
 provider: ec2

@@ -16,6 +16,8 @@ from tests.support.aws.moto_server import REGION, Moto
 from tests.support.simulated_ec2.balancer import configuration, listeners
 from tests.support.small_cluster import TEXT, topology, up
 
+pytestmark = pytest.mark.release
+
 HTTPS = "settings: {collector_certificate: given, collector_plain: on, collector_names: [vote.example.test, 10.1.2.3]}"
 
 

@@ -24,6 +24,8 @@ from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.show_day import EVENING, lose, quiet
 from tests.support.aws.topologies import QUIET
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture
 def services(

@@ -25,6 +25,8 @@ from tests.support.aws.proxy import Proxy, proxy_before
 from tests.support.aws.show_day import quiet
 from tests.support.aws.topologies import QUIET
 
+pytestmark = pytest.mark.release
+
 
 def topology(*edits: tuple[str, str]) -> Topology:
     text = QUIET

@@ -18,6 +18,8 @@ from tests.support import seeds
 from tests.support.aws.season import GROUP, MINUTE, Season
 from tests.support.waiting import sleep_of_this_test
 
+pytestmark = pytest.mark.release
+
 SHOWS = ("quiz", "news", "talk", "final")
 PROCESSES = ("Launch", "Terminate", "ScheduledActions", "HealthCheck", "ReplaceUnhealthy", "AddToLoadBalancer")
 

@@ -26,6 +26,8 @@ from tests.support.aws.show_day import (
 from tests.support.simulated_ec2.hooks import acting
 from tests.support.waiting import sleep_of_this_test
 
+pytestmark = pytest.mark.release
+
 WRITES = 14  # at most
 SAMPLE = (6,)
 
@@ -77,7 +79,6 @@ def test_it_stops_at_the_first_bad_member_and_the_others_still_serve(world: Simu
         world.roll()
 
 
-@pytest.mark.release
 def test_a_stopped_roll_can_be_resumed(world: SimulatedGroup) -> None:
     world.fails = True
     with pytest.raises(PrimetimeError, match="roll stopped"):
@@ -109,7 +110,6 @@ def test_a_stopped_roll_can_be_reverted(world: SimulatedGroup) -> None:
     assert images == {EVENING.image}
 
 
-@pytest.mark.release
 def test_a_finished_roll_can_be_reverted(world: SimulatedGroup) -> None:
     world.roll()
     world.roll(back=True)
@@ -127,7 +127,6 @@ def test_the_declaration_is_applied_first(world: SimulatedGroup) -> None:
         world.roll(edited)
 
 
-@pytest.mark.release
 def test_a_member_that_does_not_drain_stops_the_roll(world: SimulatedGroup, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("primetime.providers.ec2.scaling.roll.GOES_S", -1.0)
     world.drains = False
@@ -136,7 +135,6 @@ def test_a_member_that_does_not_drain_stops_the_roll(world: SimulatedGroup, monk
     assert len(world.serving()) == 2
 
 
-@pytest.mark.release
 def test_a_group_at_its_maximum_is_replaced_too(world: SimulatedGroup) -> None:
     small = parse(CHANGED.replace("max: 12", "max: 2"), "evening.yml")
     up_down.up(world.services, small, quiet, wait=False)
@@ -159,7 +157,6 @@ def test_a_roll_is_refused_during_a_show_or_a_freeze(world: SimulatedGroup, monk
     assert world.roll() == []  # nothing is left to replace
 
 
-@pytest.mark.release
 def test_a_roll_pauses_when_a_show_begins_and_can_be_resumed(
     world: SimulatedGroup, monkeypatch: pytest.MonkeyPatch
 ) -> None:

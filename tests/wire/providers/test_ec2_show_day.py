@@ -21,6 +21,8 @@ from tests.support.aws.rolling import NEWER, SimulatedGroup
 from tests.support.aws.show_day import EVENING, Crash, crashing, quiet
 from tests.support.simulated_ec2.hooks import acting
 
+pytestmark = pytest.mark.release
+
 DEATHS = 2  # before a verb is left alone
 PATIENCE = 12
 

@@ -17,6 +17,8 @@ from tests.support.aws.proxy import LOST, RESET, SILENT, THROTTLED, Proxy, proxy
 from tests.support.aws.retrying import all_resources, until_done
 from tests.support.aws.show_day import EVENING, quiet
 
+pytestmark = pytest.mark.release
+
 WAITED_FOR = {"CreateVpc", "CreateSubnet", "CreateAutoScalingGroup", "RunInstances"}  # the client has to lose patience
 MOMENT_S = 0.01
 

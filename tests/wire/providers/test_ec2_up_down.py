@@ -67,7 +67,6 @@ def down(services: Aws) -> list[str]:
     return up_down.remaining(services, EVENING.name)[0]
 
 
-@pytest.mark.quick
 def test_up_creates_everything_a_second_up_changes_nothing_and_down_removes_everything(services: Aws) -> None:
     made = up(services)
     assert made == len(up_down.make_plan(services, EVENING).found)
@@ -75,6 +74,7 @@ def test_up_creates_everything_a_second_up_changes_nothing_and_down_removes_ever
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_a_plan_without_changes_needs_one_call_per_kind_of_resource(services: Aws) -> None:
     up(services)
     fresh = up_down.services(EVENING)
@@ -86,6 +86,7 @@ def test_a_plan_without_changes_needs_one_call_per_kind_of_resource(services: Aw
     assert len(set(fresh.calls)) == 26
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("write", each_write(WRITES, SAMPLE))
 def test_an_up_that_dies_at_any_call_is_completed_by_the_next(write: int, services: Aws) -> None:
     die_after_write(write, lambda: up(services))
@@ -94,11 +95,13 @@ def test_an_up_that_dies_at_any_call_is_completed_by_the_next(write: int, servic
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_the_walk_over_crashes_covers_every_call_of_up(services: Aws) -> None:
     up(services)
     assert count_writes(services.calls) <= WRITES
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("call", [20, 38])
 def test_a_down_that_dies_is_completed_by_the_next(call: int, services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     up(services)
@@ -109,6 +112,7 @@ def test_a_down_that_dies_is_completed_by_the_next(call: int, services: Aws, mon
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_after_a_lost_answer_up_creates_nothing_twice(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     import requests
 
@@ -128,6 +132,7 @@ def test_after_a_lost_answer_up_creates_nothing_twice(services: Aws, monkeypatch
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_up_waits_for_a_role_that_ec2_does_not_know_yet(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     once = AwsConnection._once
     unknown = {
@@ -146,6 +151,7 @@ def test_up_waits_for_a_role_that_ec2_does_not_know_yet(services: Aws, monkeypat
     assert unknown == {} and up_down.make_plan(services, EVENING).clear
 
 
+@pytest.mark.release
 def test_resources_of_other_owners_are_neither_used_nor_removed(services: Aws) -> None:
     services.ec2.ex_create_launch_template("evening-cache", {"InstanceType": "t3.nano"}, {"owner": "somebody"})
     with pytest.raises(
@@ -163,6 +169,7 @@ def orphan(services: Aws, zone_letter: str = "a") -> str:
     return str(services.ec2.connection.invoke("CreateVolume", **zone, **tags)["volumeId"])
 
 
+@pytest.mark.release
 def test_a_spool_that_outlived_its_machine_is_named_and_not_deleted(services: Aws) -> None:
     up(services)
     spool = orphan(services)
@@ -172,6 +179,7 @@ def test_a_spool_that_outlived_its_machine_is_named_and_not_deleted(services: Aw
     assert down(services) == [f"spool {spool} (20 GB): not deleted, because it may hold events"]
 
 
+@pytest.mark.release
 def test_plan_and_up_name_spools_of_terminated_instances(services: Aws) -> None:
     up(services)
     spool, progress_lines = orphan(services), list[str]()
@@ -186,6 +194,7 @@ def test_plan_and_up_name_spools_of_terminated_instances(services: Aws) -> None:
     )
 
 
+@pytest.mark.release
 def test_an_unshipped_spool_is_only_deleted_by_name(services: Aws) -> None:
     spool = orphan(services)
     with pytest.raises(UsageError, match="vol-1 is not a free spool of evening"):
@@ -194,12 +203,14 @@ def test_an_unshipped_spool_is_only_deleted_by_name(services: Aws) -> None:
     assert orphaned_spools.list_orphans(services, EVENING.name) == []
 
 
+@pytest.mark.release
 def test_down_deletes_spools_that_are_marked_as_shipped(services: Aws) -> None:
     up(services)
     Volumes(services.ec2.connection).ex_mark_volume(orphan(services), {SHIPPED: "now"})
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_a_spool_can_only_be_adopted_in_its_own_zone(services: Aws) -> None:
     up(services)
     with pytest.raises(UsageError, match=r"vol-1 is not a spool of a terminated instance of evening. Those are: none"):
@@ -209,6 +220,7 @@ def test_a_spool_can_only_be_adopted_in_its_own_zone(services: Aws) -> None:
         orphaned_spools.adopt(services, EVENING, spool, quiet)
 
 
+@pytest.mark.release
 def test_down_lets_members_with_guards_drain(services: Aws) -> None:
     progress_lines: list[str] = []
     with acting():
@@ -226,6 +238,7 @@ def test_down_lets_members_with_guards_drain(services: Aws) -> None:
     assert up_down.remaining(services, EVENING.name)[0] == []
 
 
+@pytest.mark.release
 def test_down_has_a_deadline_for_members_that_do_not_drain(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(up_down, "DRAINED_S", 0.0)
     with acting():
@@ -236,6 +249,7 @@ def test_down_has_a_deadline_for_members_that_do_not_drain(services: Aws, monkey
     assert up_down.remaining(services, EVENING.name)[0] == []
 
 
+@pytest.mark.release
 def test_down_refuses_to_remove_unshipped_spools_without_an_option(services: Aws) -> None:
     up(services)
     first, *_ = services.scaling.list_auto_scale_group_members("evening-collector")
@@ -249,6 +263,7 @@ def test_down_refuses_to_remove_unshipped_spools_without_an_option(services: Aws
     assert up_down.remaining(services, EVENING.name)[0] == []
 
 
+@pytest.mark.release
 def test_a_protected_member_that_is_leaving_does_not_stop_down(services: Aws) -> None:
     scaling, group = services.scaling, "evening-collector"
     with acting():
@@ -261,12 +276,14 @@ def test_a_protected_member_that_is_leaving_does_not_stop_down(services: Aws) ->
     assert up_down.remaining(services, EVENING.name)[0] == []
 
 
+@pytest.mark.release
 def test_up_keeps_a_size_that_was_set_at_aws(services: Aws) -> None:
     up(services)
     services.scaling.update_auto_scale_group("evening-collector", DesiredCapacity=6)
     assert up_down.make_plan(services, EVENING).clear
 
 
+@pytest.mark.release
 def test_scale_sets_a_size_within_the_group_s_limits(services: Aws) -> None:
     up(services)
     up_down.scale(services, EVENING, "collector", 6, quiet)
@@ -277,6 +294,7 @@ def test_scale_sets_a_size_within_the_group_s_limits(services: Aws) -> None:
         up_down.scale(services, EVENING, "cache", 3, quiet)
 
 
+@pytest.mark.release
 def test_scale_counts_the_protected_members_that_stay_beyond_the_size(services: Aws) -> None:
     up(services)
     assert up_down.scale(services, EVENING, "collector", 5, quiet) == 0
@@ -287,6 +305,7 @@ def test_scale_counts_the_protected_members_that_stay_beyond_the_size(services: 
     assert staying == [0, 0, 1]
 
 
+@pytest.mark.release
 def test_up_stops_at_a_deadline_if_members_do_not_become_healthy(services: Aws) -> None:
     up(services)
     targets = find(services, EVENING.name)["target-group", "collector"].id
@@ -296,6 +315,7 @@ def test_up_stops_at_a_deadline_if_members_do_not_become_healthy(services: Aws) 
         up_down.wait_until_healthy(services, EVENING, quiet, within_s=0)
 
 
+@pytest.mark.release
 def test_a_saved_plan_is_applied_or_refused(services: Aws, tmp_path: Path) -> None:
     saved = tmp_path / "plan.json"
     up_down.save(up_down.make_plan(services, EVENING), EVENING, saved)
@@ -315,6 +335,7 @@ def test_a_saved_plan_is_applied_or_refused(services: Aws, tmp_path: Path) -> No
         up_down.up(services, parse(QUIET.replace("max: 12", "max: 9"), "t.yml"), quiet, saved)
 
 
+@pytest.mark.release
 def test_a_second_operator_has_to_wait_and_sees_for_whom(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     other = Ec2Driver()
     with lock.locked(other, EVENING.name, "up"):
@@ -324,6 +345,7 @@ def test_a_second_operator_has_to_wait_and_sees_for_whom(services: Aws, monkeypa
     assert down(services) == []
 
 
+@pytest.mark.release
 def test_a_lock_is_renewed_while_its_holder_works(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lock, "RENEWED_S", 0.01)
     now = [time.time()]
@@ -332,6 +354,7 @@ def test_a_lock_is_renewed_while_its_holder_works(services: Aws, monkeypatch: py
         assert wait_for(lambda: float(services.ec2.ex_list_launch_templates()[0].tags[lock.UNTIL]) > now[0], 60)
 
 
+@pytest.mark.release
 def test_an_abandoned_lock_is_taken_over(services: Aws) -> None:
     past = time.time() - lock.LASTS_S - 1
     lock._acquire(services.ec2, EVENING.name, "up", lambda: past)
@@ -340,6 +363,7 @@ def test_an_abandoned_lock_is_taken_over(services: Aws) -> None:
     assert services.ec2.ex_list_launch_templates() == []
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("runs", [True, False], ids=["running", "killed"])
 def test_a_lock_of_another_command_here_counts_while_that_runs(
     services: Aws, monkeypatch: pytest.MonkeyPatch, runs: bool
@@ -357,7 +381,6 @@ def test_a_lock_of_another_command_here_counts_while_that_runs(
             pass
 
 
-@pytest.mark.quick
 def test_boto3_finds_the_declared_resources(services: Aws, moto: Moto) -> None:
     up(services)
     session = {"region_name": REGION, "endpoint_url": moto.url}
@@ -392,6 +415,7 @@ def test_boto3_finds_the_declared_resources(services: Aws, moto: Moto) -> None:
     assert (spool["VolumeSize"], spool["DeleteOnTermination"]) == (declared.spool_gb, True)  # until it serves
 
 
+@pytest.mark.release
 def test_a_frozen_topology_is_not_interrupted(services: Aws) -> None:
     up(services)
     assert change_freeze.freeze(services, EVENING, True) == ["evening-collector"]
@@ -405,6 +429,7 @@ def test_a_frozen_topology_is_not_interrupted(services: Aws) -> None:
     assert up(services) == 0
 
 
+@pytest.mark.release
 def test_on_air_up_is_judged_by_its_steps(services: Aws) -> None:
     def edited(**group: object) -> Topology:
         data = yaml.safe_load(text)
@@ -420,6 +445,7 @@ def test_on_air_up_is_judged_by_its_steps(services: Aws) -> None:
     assert guarded.up(services, edited(max=400), during_show=True) > 0
 
 
+@pytest.mark.release
 def test_during_a_show_scale_only_adds_members(services: Aws) -> None:
     topology = parse(on_air(), "t.yml")
     guarded.up(services, topology, during_show=True)
@@ -432,6 +458,7 @@ def test_during_a_show_scale_only_adds_members(services: Aws) -> None:
     assert len(services.scaling.list_auto_scale_group_members("evening-collector")) == 5
 
 
+@pytest.mark.release
 def test_down_is_refused_during_a_show_before_it_does_anything(
     moto: Moto,
     tmp_path: Path,

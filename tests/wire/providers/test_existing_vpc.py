@@ -19,6 +19,8 @@ from tests.support.aws.company import ANY, JUMP_ADDRESS, NETWORK, ZONES, Company
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.show_day import quiet
 
+pytestmark = pytest.mark.release
+
 JUMP = "access: {jump: ops@jump.example.test}\n"
 
 
@@ -207,7 +209,6 @@ def test_a_running_cluster_keeps_its_network(account: StrictAccount, theirs: Com
     assert changing_calls(account, since) == set()
 
 
-@pytest.mark.release
 def test_a_cluster_with_its_own_network_does_not_move(account: StrictAccount, theirs: Company) -> None:
     account.up(TEXT.replace("203.0.113.7", JUMP_ADDRESS))
     since = len(account.proxy.seen)

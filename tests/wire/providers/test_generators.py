@@ -28,6 +28,8 @@ from primetime.workflows.changing import changing
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount
 from tests.support.aws.moto_server import IMAGE, REGION
 
+pytestmark = pytest.mark.release
+
 
 @dataclass
 class Cluster:

@@ -30,6 +30,8 @@ from tests.support.aws.show_day import (
 from tests.support.simulated_ec2.hooks import acting, imaging
 from tests.support.waiting import sleep_of_this_test
 
+pytestmark = pytest.mark.release
+
 WRITES = 9  # at most
 SAMPLE = (4,)  # its image is made
 
@@ -91,7 +93,6 @@ def test_new_machines_use_the_baked_image(world: World) -> None:
     assert up_down.make_plan(world.services, EVENING).clear
 
 
-@pytest.mark.release
 def test_a_repeated_bake_changes_nothing(world: World) -> None:
     first, before = world.bake(), len(world.services.calls)
     assert world.bake() == first
@@ -118,7 +119,6 @@ def test_a_machine_that_fails_its_checks_becomes_no_image(world: World) -> None:
     assert len(world.bake()) == 1
 
 
-@pytest.mark.release
 def test_a_bake_with_an_outdated_declaration_is_ended_by_the_next_one(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -133,7 +133,6 @@ def test_a_bake_with_an_outdated_declaration_is_ended_by_the_next_one(
     assert any(f"terminating {old}" in each for each in world.progress_lines) and world.baking() == []
 
 
-@pytest.mark.release
 def test_old_images_are_removed(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     made = []
     for version in ("1", "2", "3"):
@@ -232,7 +231,6 @@ def test_files_with_secrets_are_overwritten_before_their_removal(root: Path) -> 
         assert file.read() == bytes(len(SECRET) + 1)
 
 
-@pytest.mark.release
 def test_bake_needs_machines_that_serve(world: World) -> None:
     refused = Cli(Path("production")).run("up", "--yes", "--bake", "--no-wait", "--during-show", check=False)
     assert (refused.returncode, "--bake needs hosts that are ready" in refused.stderr) == (2, True)

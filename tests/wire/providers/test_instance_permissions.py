@@ -32,6 +32,8 @@ from tests.support.aws.moto_server import IMAGE, OWN, REGION
 from tests.support.guarded_cluster import KEY
 from tests.support.simulated_ec2.hooks import CONFIGURE
 
+pytestmark = pytest.mark.release
+
 WEB = "  web: {roles: [app/web], size: m6i.large, cores: 1, memory_mb: 512, count: 1}\n"
 WITH_APP = f"{TEXT}{WEB}app: {{name: page, source: page}}\n"
 ENSEMBLE = "  quorum: {roles: [zookeeper], size: m6i.large, cores: 2, memory_mb: 8192, count: 3, disk_gb: 20}\n"

@@ -13,6 +13,8 @@ from primetime.workflows.changing import changing
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT, StrictAccount
 from tests.support.aws.behaviours import Behaviours, Rule
 
+pytestmark = pytest.mark.release
+
 BY_TAG = ("AttachInternetGateway", "ModifySubnetAttribute", "CreateRoute", "AuthorizeSecurityGroupIngress")
 WORKER = "  worker: {roles: [app/worker], size: c6i.large, cores: 2, memory_mb: 4096, count: 1}\n"
 

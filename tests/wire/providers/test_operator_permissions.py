@@ -12,6 +12,8 @@ from primetime.topology.ec2 import names as ec2_names
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT, StrictAccount
 from tests.support.aws.moto_server import IMAGE, OWN, REGION
 
+pytestmark = pytest.mark.release
+
 EVERYTHING = (
     TEXT.replace("evening", "the-saturday-evening-quiz")
     + """\

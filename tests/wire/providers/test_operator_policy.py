@@ -18,6 +18,8 @@ from tests.support.aws.topologies import QUIET
 from tests.support.aws.worker_topologies import with_workers
 from tests.support.simulated_ec2.hooks import acting
 
+pytestmark = pytest.mark.release
+
 # allowed for calls that carry tags or roles, or that AWS makes in the caller's name
 BY_OTHER_CALLS = {
     *("ec2:DescribeAccountAttributes", "ec2:DescribeAddresses", "ec2:GetSecurityGroupsForVpc"),

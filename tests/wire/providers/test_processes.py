@@ -52,6 +52,7 @@ def test_up_restarts_a_node_only_for_a_new_configuration(cluster):
     assert cluster.run("history").stdout.count(" up") == 3
 
 
+@pytest.mark.release
 def test_down_can_keep_the_data_and_plan_names_a_setting_that_was_edited_meanwhile(cluster):
     assert cluster.json("down", "--keep-data")["stopped"] == ["redis-1"]
     assert not cluster.node("redis-1").pids() and cluster.node("redis-1").folder.exists()
@@ -61,6 +62,7 @@ def test_down_can_keep_the_data_and_plan_names_a_setting_that_was_edited_meanwhi
     assert "no changes" in cluster.run("plan").stdout.splitlines()
 
 
+@pytest.mark.release
 def test_up_gives_a_service_its_new_secret(cluster, monkeypatch):
     def is_accepted(password):
         with socket.create_connection(serving_endpoint(cluster), 60) as connection:
@@ -75,6 +77,7 @@ def test_up_gives_a_service_its_new_secret(cluster, monkeypatch):
     assert is_accepted(password)
 
 
+@pytest.mark.release
 def test_two_users_run_the_same_topology_at_once(cluster, tmp_path):
     with process_cluster(tmp_path / "second", **ONLY_REDIS) as other:
         other.run("up")
@@ -82,6 +85,7 @@ def test_two_users_run_the_same_topology_at_once(cluster, tmp_path):
     serving_endpoint(cluster)
 
 
+@pytest.mark.release
 def test_a_port_of_another_program_is_replaced(cluster):
     taken = serving_endpoint(cluster)
     cluster.node("redis-1").kill()
@@ -90,6 +94,7 @@ def test_a_port_of_another_program_is_replaced(cluster):
         assert serving_endpoint(cluster) != taken
 
 
+@pytest.mark.release
 def test_a_dead_service_restarts_and_down_finds_one_without_its_supervisor(cluster):
     node = cluster.node("redis-1")
     os.kill(first := node.pid_of("redis"), signal.SIGKILL)
@@ -99,6 +104,7 @@ def test_a_dead_service_restarts_and_down_finds_one_without_its_supervisor(clust
     wait_for(lambda: len(cluster.pids()) == 1)
 
 
+@pytest.mark.release
 def test_status_names_a_suspended_process(cluster):
     os.kill(pid := cluster.node("redis-1").pid_of("redis"), signal.SIGSTOP)
     try:
@@ -107,6 +113,7 @@ def test_status_names_a_suspended_process(cluster):
         os.kill(pid, signal.SIGCONT)
 
 
+@pytest.mark.release
 def test_a_service_that_cannot_start_is_reported_and_stopped(cluster):
     cluster.node("redis-1").kill()
     next(cluster.node("redis-1").folder.glob("appendonlydir/*.manifest")).write_text("damaged\n")
@@ -114,6 +121,7 @@ def test_a_service_that_cannot_start_is_reported_and_stopped(cluster):
     assert cluster.pids() == []
 
 
+@pytest.mark.release
 def test_down_refuses_a_broken_file_and_takes_the_name_once_the_file_is_gone(cluster):
     text = cluster.file.read_text()
     cluster.declare(image="none")
@@ -126,12 +134,14 @@ def test_down_refuses_a_broken_file_and_takes_the_name_once_the_file_is_gone(clu
     cluster.file.write_text(text)
 
 
+@pytest.mark.release
 def test_the_processes_end_when_their_folder_is_deleted(cluster):
     while cluster.home.exists():  # the services add files meanwhile
         shutil.rmtree(cluster.home, ignore_errors=True)
     wait_for(lambda: not cluster.pids())
 
 
+@pytest.mark.release
 def test_a_process_that_has_reused_a_recorded_id_is_left_alone(tmp_path):
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE, start_new_session=True) as stranger:
         files.write_json(tmp_path / SESSION, {"id": stranger.pid})
@@ -139,7 +149,6 @@ def test_a_process_that_has_reused_a_recorded_id_is_left_alone(tmp_path):
     assert stranger.returncode == 0
 
 
-@pytest.mark.quick
 def test_commands_that_need_hosts_say_how_to_get_them(cluster, tmp_path):
     trace = tmp_path / "ran"
     for line in ("converge", "verify", f"ssh redis-1 -- touch {trace}", f"exec -- touch {trace}", "patch --yes"):
@@ -148,12 +157,14 @@ def test_commands_that_need_hosts_say_how_to_get_them(cluster, tmp_path):
     assert "give up the data" in cluster.run("exec", "--", "true", code=2).stderr
 
 
+@pytest.mark.release
 def test_extra_lines_reach_redis(cluster):
     cluster.declare(settings={"redis_extra_lines": ["timeout 300", "pidfile extra.pid"]})
     cluster.run("up")
     assert (cluster.node("redis-1").folder / "extra.pid").exists()
 
 
+@pytest.mark.release
 def test_a_memory_limit_below_the_data_is_announced(cluster, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(cluster.home))
     with client_of(live(load(str(cluster.file)))) as client:
@@ -168,6 +179,7 @@ def test_a_memory_limit_below_the_data_is_announced(cluster, monkeypatch):
     assert "falls" not in cluster.run("up").stderr
 
 
+@pytest.mark.release
 def test_hints_name_only_commands_that_processes_take(cluster):
     assert "--provider nspawn" in (refusal := cluster.run("show", "audience", "quiz", code=2).stderr)
     assert "converge" not in refusal + cluster.run("scale", "redis", "2", code=2).stderr

@@ -21,6 +21,8 @@ from tests.support.aws.topologies import QUIET
 from tests.support.aws.worker_topologies import EVENING_FILM, GROUP, QUEUE, SCALE_BY, with_workers
 from tests.support.simulated_ec2.hooks import acting
 
+pytestmark = pytest.mark.release
+
 
 @dataclass
 class CloudWatch:

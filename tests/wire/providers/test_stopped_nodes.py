@@ -20,6 +20,8 @@ from tests.conftest import Cli
 from tests.support import evening
 from tests.support.aws.moto_server import Moto
 
+pytestmark = pytest.mark.release
+
 
 @dataclass(frozen=True)
 class Running:

@@ -27,6 +27,8 @@ from tests.support.docs.first_show_page import EC2, KEY, NAME, filled_in
 from tests.support.simulated_ec2.balancer import listeners
 from tests.support.team import new_key
 
+pytestmark = pytest.mark.release
+
 __all__ = ["account"]
 
 PAGE = yaml.safe_load(EC2)
@@ -118,7 +120,6 @@ def test_all_keys_at_once(team):
     assert team.switch(team.without(*KEYS)) == bare
 
 
-@pytest.mark.release
 def test_other_values_of_the_keys(team):
     team.create(team.page)
     other = team.without() | {"dns": "quiz.example.org", "controllers": ["203.0.113.8/32"], "shows": ["drill"]}
@@ -127,7 +128,6 @@ def test_other_values_of_the_keys(team):
     assert team.switch(other) == team.create(other)
 
 
-@pytest.mark.release
 def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     before = team.create(team.page)
     team.page["groups"]["store"]["count"] = 5
@@ -136,7 +136,6 @@ def test_a_group_grows_while_all_hosts_stay_in_their_zones(team):
     assert after["node", "store-4"]["zone"] != after["node", "store-5"]["zone"]
 
 
-@pytest.mark.release
 def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     before = team.create(team.page)
     for change in ({"network": "10.41.0.0/20"}, {"zones": team.page["zones"][:2]}):
@@ -149,7 +148,6 @@ def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
     assert team.state()["network", NAME] == {"cidr": "10.41.0.0/20"}
 
 
-@pytest.mark.release
 def test_down_lists_no_losses_if_only_the_cluster_s_record_protects_the_data(team, capsys):
     team.create(team.page)
     edited = replace(team.topology, protect_data=False)

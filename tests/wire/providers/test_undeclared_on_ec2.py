@@ -13,6 +13,8 @@ from roles.zookeeper.settings import Zookeeper
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT, StrictAccount
 from tests.support.aws.show_day import quiet
 
+pytestmark = pytest.mark.release
+
 HEAD, _, GROUPS = TEXT.partition("groups:\n")
 COLLECTOR, _, MASTER = GROUPS.partition("  master:")
 MASTER = f"  master:{MASTER}"
@@ -65,7 +67,6 @@ def test_groups_are_removed_one_by_one(account: StrictAccount, monkeypatch: pyte
     assert account.authority.refused == []
 
 
-@pytest.mark.release
 def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     account.up(topology_text(MASTER, QUORUM))
     services, smaller = account.as_user(OPERATOR), parse(topology_text(QUORUM.replace("count: 3", "count: 1")), "t.yml")
@@ -81,7 +82,6 @@ def test_hosts_that_the_cluster_needs_stay(account: StrictAccount) -> None:
     assert find(services, "evening").keys() == before.keys()
 
 
-@pytest.mark.release
 def test_a_moving_member_keeps_its_ports_until_a_converge(account: StrictAccount) -> None:
     account.up(topology_text(QUORUM))
     text = topology_text(QUORUM.replace("quorum", "other"), QUORUM.replace("zookeeper", "base"))

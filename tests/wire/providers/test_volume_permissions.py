@@ -9,6 +9,8 @@ from primetime.providers.ec2.hosts import live
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount
 from tests.support.aws.moto_server import REGION
 
+pytestmark = pytest.mark.release
+
 
 @pytest.mark.parametrize(("group", "name"), [("collector", "collector"), ("master", "master-1")])
 def test_an_instance_may_remove_the_tag_of_a_new_volume_but_not_add_it(

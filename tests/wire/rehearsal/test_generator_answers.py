@@ -34,6 +34,8 @@ from tests.support.rehearsal.scripted_collector import (
 )
 from tests.support.waiting import TIMEOUT_S, wait_for
 
+pytestmark = pytest.mark.release
+
 
 def test_connections_that_are_accepted_and_then_dropped_count_as_unopened() -> None:
     burst = Burst("01M7YFS0TCSDYY42QP", Plan("quiz", 400, 0.2, connections=8))

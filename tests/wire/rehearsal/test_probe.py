@@ -43,6 +43,8 @@ from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.tokens import by_python
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 STORE = "zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift"
 
 

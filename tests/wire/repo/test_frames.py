@@ -20,6 +20,8 @@ from botocore.client import BaseClient
 from bench.ports import free_port
 from tests.support.servers import frames
 
+pytestmark = pytest.mark.release
+
 
 class Died(BaseException):
     """A worker was killed: nothing of ours catches it."""

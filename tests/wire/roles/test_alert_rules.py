@@ -15,6 +15,8 @@ from primetime.rolespec.promtool import check_command, find_problems
 from tests.support.monitoring import live_show
 from tests.support.monitoring.alert_cases import CASES, STEP_S, Case
 
+pytestmark = pytest.mark.release
+
 ALERTS = {alert.name: alert for alerts in alerts_by_role().values() for alert in alerts}
 CLUSTER = {"external_labels": {"topology": "evening"}, "external_url": "http://watch"}
 
@@ -85,7 +87,6 @@ def test_an_alert_that_would_stop_prometheus_is_named(mistake, named, monkeypatc
     assert (verdict, [named in problem for problem in problems]) == (("failed", [True]) if named else ("ok", []))
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("claim", live_show.SCENARIOS)
 def test_all_pages_together_open_one_incident_for_each_cause(claim: str, tmp_path: Path) -> None:
     scenario, step = live_show.SCENARIOS[claim], f"{live_show.STEP_S}s"

@@ -30,7 +30,7 @@ from roles.balancer.routes import routes
 from roles.balancer.settings import Balancer
 from roles.collector.settings import Collector
 
-pytestmark = pytest.mark.needs("haproxy")
+pytestmark = [pytest.mark.release, pytest.mark.needs("haproxy")]
 
 TEMPLATES = REPO / "templates" / "app"
 NAMES = ("play.show.test", "www.show.test")

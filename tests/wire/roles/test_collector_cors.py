@@ -6,8 +6,6 @@ import pytest
 
 from tests.support.servers.collector_server import Server, collector, compact, event
 
-pytestmark = pytest.mark.quick
-
 ORIGIN, OTHER = "https://vote.example.org", "https://elsewhere.example.org"
 
 ASKED = "Content-Type, Content-Encoding, Authorization"

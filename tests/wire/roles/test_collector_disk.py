@@ -28,7 +28,7 @@ from tests.support.servers.collector_server import (
 )
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.needs("mount", "loop")
+pytestmark = [pytest.mark.release, pytest.mark.needs("mount", "loop")]
 
 
 def run(*command: str | Path) -> None:

@@ -7,8 +7,6 @@ import pytest
 from tests.support.servers.collector_server import Server, collector, compact, event
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def server() -> Iterator[Server]:

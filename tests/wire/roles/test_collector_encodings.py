@@ -8,8 +8,6 @@ import pytest
 
 from tests.support.servers.collector_server import Server, collector, compact, event
 
-pytestmark = pytest.mark.quick
-
 MOST = 256 * 1024
 
 

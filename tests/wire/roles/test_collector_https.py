@@ -20,8 +20,6 @@ from primetime.rehearsal.worker_messages import ACKED
 from tests.support.servers.collector_server import SHOW, TIMEOUT_S, Server, collector, compact, event
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:

@@ -8,8 +8,6 @@ import pytest
 from tests.support.servers.collector_server import SHOW, VIEWER, Server, collector, compact, event
 from tests.support.servers.tokens import by_python, post
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:

@@ -14,8 +14,6 @@ from tests.support.servers.collector_server import SHOW, TIMEOUT_S, VIEWER, coll
 from tests.support.servers.tokens import by_python, post
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 PHONES = 20  # so that both workers have some
 
 

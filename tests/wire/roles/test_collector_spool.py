@@ -19,8 +19,6 @@ from primetime.storage.spool.directory import Spool
 from tests.support.servers.collector_server import TIMEOUT_S, Server, collector, compact, event, new_id
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 
 def numbers(server: Server) -> dict[int, list[int]]:
     """Worker → the numbers of its segments."""

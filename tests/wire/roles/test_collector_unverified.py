@@ -14,8 +14,6 @@ from tests.support.servers.tokens import by_python, post
 from tests.support.viewers import NAMES
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def server() -> Iterator[Server]:

@@ -10,8 +10,6 @@ from primetime.core.paths import REPO
 from roles.hbase.settings import Hbase
 from tests.support.waiting import TIMEOUT_S, stretch
 
-pytestmark = pytest.mark.quick
-
 # Listens after the first line of its input, closes the port after the second, and then hangs.
 DAEMON = """import socket, sys
 input()

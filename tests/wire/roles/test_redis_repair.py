@@ -19,6 +19,8 @@ from tests.support.servers.redis_sentinels import Host, Replicated
 from tests.support.servers.redis_server import RedisServer
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 KEYS = 100
 
 
@@ -133,7 +135,6 @@ def test_a_primary_that_has_lost_data_returns_as_a_replica(
     assert (replicated.primary(), totals(replicated)) == (replica, ["1000"] * 2)
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("damage", [lose_the_files, replace_the_disk])
 @pytest.mark.parametrize("number", [0, 1], ids=["primary", "replica"])
 def test_a_redis_that_has_lost_data_waits_for_a_good_copy_that_is_down(
@@ -154,7 +155,6 @@ def test_a_redis_that_has_lost_data_waits_for_a_good_copy_that_is_down(
     assert totals(replicated) == ["1000"] * 2
 
 
-@pytest.mark.release
 def test_the_logged_command_ends_the_wait_for_a_lost_copy(replicated: Replicated) -> None:
     primary = replicated.hosts[0]
     replicated.close()
@@ -166,7 +166,6 @@ def test_the_logged_command_ends_the_wait_for_a_lost_copy(replicated: Replicated
         start.result()
 
 
-@pytest.mark.release
 @pytest.mark.parametrize(("emptied", "total"), [([], "1000"), ([0], "1000"), ([1], "1000"), ([0, 1], None)], ids=str)
 def test_of_two_damaged_copies_the_larger_one_wins(replicated: Replicated, emptied: list[int], total: object) -> None:
     for host in replicated.hosts[:2]:
@@ -181,7 +180,6 @@ def test_of_two_damaged_copies_the_larger_one_wins(replicated: Replicated, empti
     assert totals(replicated) == [total] * 2
 
 
-@pytest.mark.release
 def test_a_sentinel_that_is_repaired_by_the_manual_votes_in_the_next_failover(replicated: Replicated) -> None:
     first, second, third = replicated.hosts
     first.kill()
@@ -201,7 +199,6 @@ def test_a_sentinel_that_is_repaired_by_the_manual_votes_in_the_next_failover(re
     assert first.client().get("total:quiz") == "1000"
 
 
-@pytest.mark.release
 def test_a_new_primary_starts_after_its_replica_with_users_that_do_not_permit_dbsize(replicated: Replicated) -> None:
     replicated.close()
     primary, replica, _ = replicated.hosts
@@ -215,7 +212,6 @@ def test_a_new_primary_starts_after_its_replica_with_users_that_do_not_permit_db
     assert replicated.primary() == primary
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("damage", [lose_the_files, replace_the_disk])
 def test_an_emptied_replica_that_is_promoted_at_once_has_the_data(
     replicated: Replicated, damage: Callable[[Host], None]
@@ -233,7 +229,6 @@ def test_an_emptied_replica_that_is_promoted_at_once_has_the_data(
     assert not list(replica.folder.glob("copy*"))
 
 
-@pytest.mark.release
 def test_an_emptied_replica_waits_for_a_primary_that_fails_during_the_copy(replicated: Replicated) -> None:
     primary, replica, _ = replicated.hosts
     for host in (replica, primary):

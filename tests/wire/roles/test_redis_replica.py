@@ -13,6 +13,8 @@ from roles.redis import health, verify
 from tests.support.servers.redis_sentinels import PASSWORDS, Replicated
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 
 def test_a_replica_without_a_copy_is_named_until_it_has_one(tmp_path, monkeypatch):
     inventory = Inventory(load("ha"), {}, "127.0.77.0/24", ())

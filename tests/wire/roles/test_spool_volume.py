@@ -9,6 +9,8 @@ import pytest
 
 from tests.support.volumes import SIZE, damage_superblock, format_volume, load_program, new_volume, write_at
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture
 def device(tmp_path: Path) -> Iterator[Path]:

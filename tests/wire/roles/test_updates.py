@@ -67,7 +67,6 @@ def test_security_updates_are_told_from_others(program: SimpleNamespace, reposit
     assert everything["kept_back"] == security["kept_back"] == ["held"]
 
 
-@pytest.mark.quick
 @pytest.mark.needs("apt-get")
 def test_a_security_update_of_a_foreign_architecture_is_found(program, repository, tmp_path):
     with (tmp_path / "apt.conf").open("a") as settings:

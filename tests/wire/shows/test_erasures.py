@@ -36,7 +36,7 @@ from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, vote
 
-pytestmark = [pytest.mark.quick, pytest.mark.usefixtures("no_local_hosts")]
+pytestmark = pytest.mark.usefixtures("no_local_hosts")
 
 OLD = "quiz-20261114"  # SHOW is declared
 COMMANDS = ("forget", "show", "show_delete", "backup", "restore", "archive", "ledger", "warehouse")

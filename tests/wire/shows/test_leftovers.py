@@ -23,6 +23,8 @@ from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_server import RedisServer
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 ANNA = "anna-karenina"
 
 

@@ -51,6 +51,8 @@ from tests.support.hosts import noted_hosts
 from tests.support.monitoring.written_prometheus import written_prometheus
 from tests.support.ready_cluster import GROUP, HEALTHY, MB, MEMBER, NAME, ORIGIN, ReadyCluster, ready_cluster
 
+pytestmark = pytest.mark.release
+
 Break = Callable[[ReadyCluster], AbstractContextManager[object]]
 # They need Alertmanager, hosts, an app or a restore.
 ELSEWHERE = {"alert", "ledger", "counts", "polls", "launch", "web", "app", "secrets"}
@@ -326,12 +328,10 @@ def test_a_stream_that_is_not_read_is_a_no_go(cluster: ReadyCluster) -> None:
     see_each_named(cluster, [(gauges(HEALTHY | {TICKET % ("StreamBehind", 1): 1}), {"firing": "not being read"})])
 
 
-@pytest.mark.release
 def test_other_causes_are_named(cluster: ReadyCluster) -> None:
     see_each_named(cluster, MORE_BREAKS)
 
 
-@pytest.mark.release
 def test_the_manual_shows_a_real_no_go(cluster: ReadyCluster) -> None:
     with certificate(NAME, 3)(cluster), backups(2 * DAY, DAY)(cluster):
         code, text = cluster.printed()
@@ -374,7 +374,6 @@ class Recorder(BaseHTTPRequestHandler):
         pass
 
 
-@pytest.mark.release
 def test_the_timer_sends_one_result_for_each_broadcast_with_the_host_s_permissions(
     cluster: ReadyCluster, tmp_path: Path
 ) -> None:

@@ -39,8 +39,6 @@ from tests.support.polls import SPEC, Operator, ballot
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import SHOW, Writer, vote
 
-pytestmark = pytest.mark.quick
-
 BEGINS = datetime(2026, 11, 21, 20, 35, tzinfo=UTC)  # of SHOW
 WEEKLY = Show("quiz", BEGINS.replace(tzinfo=None), "UTC", 5400, 0, 1000, 5, repeat_days=7)
 

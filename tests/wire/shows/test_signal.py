@@ -24,6 +24,8 @@ from tests.support.recorded_data import unpack
 from tests.support.sound import RATE, SHOW, TEST_VALUES, ffmpeg, in_room, marked, music, numpy, write_wav
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 PRIMETIME = (sys.executable, "-m", "primetime", "signal")
 EXACT_MS = 100  # the acceptance target for positions
 VIDEO = ("-f", "lavfi", "-i", "testsrc=d=4:s=64x48:r=25")
@@ -121,7 +123,6 @@ def test_a_video_keeps_its_picture_and_tags_and_gets_the_signal_in_every_track(r
         assert offsets_ms(run("check", SHOW, "out.mkv", "--track", track)[1]) == [pytest.approx(90_000, abs=EXACT_MS)]
 
 
-@pytest.mark.release
 @pytest.mark.parametrize(("suffix", "late"), [("ts", "sound"), ("ts", "picture"), ("mp4", "sound")])
 def test_sound_and_picture_stay_in_step_when_one_starts_late(run: Run, master: Path, suffix: str, late: str) -> None:
     def lead_s(file: str) -> float:
@@ -188,7 +189,6 @@ def test_a_mistake_is_named_and_changes_no_file(
     assert {path: path.read_bytes() for path in Path().iterdir()} == before
 
 
-@pytest.mark.release
 def test_an_interrupted_mark_leaves_no_file_and_no_process(master: Path) -> None:
     ffmpeg("-stream_loop", "150", "-i", master, "-c", "copy", "long.wav")
     with subprocess.Popen([*PRIMETIME, "mark", SHOW, "long.wav", "out.flac"], start_new_session=True) as process:
@@ -250,7 +250,6 @@ def test_a_broken_sample_does_not_spread() -> None:
     assert numpy().isnan(marked(sound)).sum() == 1
 
 
-@pytest.mark.release
 def test_numpy_is_installed_into_an_empty_cache_once(master: Path, tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text(  # hides a numpy that the environment may have
         "import importlib.util as util, sys\n"

@@ -19,6 +19,8 @@ from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.stage import FakeReadings, stage
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.release
+
 MINUTE_MS = 60_000
 PARTS = ((0, 2 * MINUTE_MS, "Welcome"), (2 * MINUTE_MS, 5 * MINUTE_MS, "Finale"))
 
@@ -83,7 +85,6 @@ def test_while_postgresql_is_away_the_last_one_stays(warehouse: PostgresServer) 
     assert curve.read() == last
 
 
-@pytest.mark.release  # needs browsers
 def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(
     browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

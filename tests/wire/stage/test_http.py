@@ -19,8 +19,6 @@ from primetime.workflows.control.snapshot import Poll
 from tests.support.servers.stage import Running, stage
 from tests.support.waiting import TIMEOUT_S, wait_for
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -28,6 +28,8 @@ from tests.support.hbase.loopback import HOST, TIMEOUT_S, LoopbackHbase
 from tests.support.hbase.traffic import RECORD_EVENTS, Traffic, stored_events
 from tests.support.shipping import Writer, event
 
+pytestmark = pytest.mark.release
+
 
 @pytest.fixture
 def client(real_hbase: LoopbackHbase) -> Iterator[DirectHbase]:
@@ -109,7 +111,6 @@ def test_a_table_does_not_get_its_own_coprocessor(real_hbase: LoopbackHbase) -> 
     assert real_hbase.operate("coprocessors", "with_code", b"a") == "[MultiRowMutationEndpoint]"
 
 
-@pytest.mark.release
 def test_a_table_cannot_name_a_jar_even_if_it_turns_coprocessors_on(real_hbase: LoopbackHbase) -> None:
     """A table's own configuration overrides that of the RegionServer."""
     admin.create_table(*real_hbase.gateway, "with_jar", [])
@@ -118,7 +119,6 @@ def test_a_table_cannot_name_a_jar_even_if_it_turns_coprocessors_on(real_hbase: 
     assert real_hbase.operate("coprocessors", "with_jar", b"a") == "[MultiRowMutationEndpoint]"
 
 
-@pytest.mark.release
 @pytest.mark.parametrize("lost", ["all tables", "events"])
 def test_a_store_that_is_created_again_gets_the_complete_segment(
     real_hbase: LoopbackHbase, client: DirectHbase, tmp_path: Path, lost: str
@@ -145,7 +145,6 @@ def test_a_store_that_is_created_again_gets_the_complete_segment(
     assert client.identity() != identity
 
 
-@pytest.mark.release
 def test_the_recording_matches_what_hbase_does(real_hbase: LoopbackHbase) -> None:
     """Names, ports and stack traces differ from run to run."""
 
