@@ -105,7 +105,7 @@ def find_poll_gaps(client: redis.Redis, records: Records) -> list[Discrepancy]:
     """The polls that Redis has counted by other times than those in its own and in these records."""
     try:
         polls = [poll for poll in latest_polls(parse_polls(in_redis.read(client) | records)) if not poll.result]
-        readings = basis.read(client, polls).polls
+        readings = basis.read(client, polls).polls if polls else {}
     except redis.RedisError:  # `read` reports that
         return []
     names = [f"{POLL_GAP}{show}:{poll}" for (show, poll), reading in readings.items() if reading.gap == TIMES]
