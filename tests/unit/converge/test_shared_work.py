@@ -16,6 +16,7 @@ from pyinfra.facts.server import Command, Hostname
 
 from primetime.converge import pyinfra_patches, shared_work
 from primetime.converge.facts.fast_ssh import FastSSH
+from primetime.converge.project_code import asking
 from primetime.core import ssh
 
 NAMES = ("a", "b", "c")
@@ -51,7 +52,7 @@ def original():
     get_fact = facts._get_fact
     while get_fact.__module__ != facts.__name__:
         get_fact = inspect.getclosurevars(get_fact).nonlocals["get_fact"]
-    return Mock(wraps=pyinfra_patches._reading(get_fact))
+    return Mock(wraps=asking.reading(get_fact))
 
 
 @pytest.mark.parametrize(
