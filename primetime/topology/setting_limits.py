@@ -63,6 +63,7 @@ class _Host:
     def __init__(self, topology: Topology, node: NodeSpec) -> None:
         self._topology = topology
         self._node = node
+        self._is_processes = not topology.can(Ability.LOG_IN)
         self._settings = topology.settings_on(node)
         self._stated = dict(_list_stated(node, self._settings))
 
@@ -75,7 +76,7 @@ class _Host:
 
     def check_memory(self) -> Iterator[Problem]:
         """Only stated settings count, so that a small host is never refused for a default."""
-        if not self._topology.can(Ability.LOG_IN):  # processes share the memory of this machine
+        if self._is_processes:  # they share the memory of this machine
             return
         needs_mb = {key: self._count(key) * BYTES_EACH[key] / MB for key in self._stated if key in BYTES_EACH}
         total_mb = math.ceil(sum(needs_mb.values())) + SYSTEM_MB
@@ -105,7 +106,7 @@ class _Host:
         if found != ranges.UNPRIVILEGED_PORT:
             return found
         has_own_unit = project() != REPO and any((project() / "templates" / role(key)).glob("*.service.j2"))
-        return ranges.ANY_PORT if has_own_unit or not self._topology.can(Ability.LOG_IN) else found
+        return ranges.ANY_PORT if has_own_unit or self._is_processes else found
 
     def _count(self, key: str) -> int:
         workers = value("collector", "workers", self._settings) or 1
