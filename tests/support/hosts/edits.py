@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from primetime.core.errors import UsageError
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import setting_names, settings_classes
-from primetime.topology import Topology, parse
+from primetime.topology import Topology, parse, setting_limits
 
 Document = dict[str, Any]
 
@@ -196,7 +196,7 @@ def _majorities() -> set[str]:
 
 def is_valid(document: Document) -> bool:
     try:
-        parsed(document)
+        setting_limits.require(parsed(document))
     except UsageError:
         return False
     return True

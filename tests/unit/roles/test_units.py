@@ -40,6 +40,9 @@ class AnyValue(jinja2.ChainableUndefined):
     def __int__(self) -> int:
         return 1
 
+    def __lt__(self, _: object) -> bool:
+        return False
+
     def __call__(self, *_: object) -> AnyValue:
         return self
 
