@@ -12,7 +12,7 @@ import pytest
 from primetime.artifacts import loops as compiler
 from primetime.core.event import digest, row_prefix, unverified
 from primetime.core.native import loops
-from primetime.shows.polls import ballots, counting
+from primetime.shows.polls import ballots, counting, doubts
 from primetime.shows.polls.ballots import Sample, Scan
 from primetime.shows.polls.counting import ALL_TIME, Count
 from primetime.storage.polls.records import Mark, Poll
@@ -173,11 +173,15 @@ def test_a_faulty_vote_weighs_what_it_would_have_changed(monkeypatch, votes, gai
     assert Count(hbase, poll(places=2), is_open=is_semi).faulty == FaultyVotes(gains, losses)
 
 
-def test_an_earlier_opening_would_add_only_valid_verified_votes_since_then():
+def test_the_doubt_of_a_late_opening_concerns_only_valid_votes_of_its_period():
     early = {"at_ms": (EARLY_MS,)}
     votes = vote("ann", "a", **early), vote("bob", "b"), vote("cyd", "nobody", **early)
     others = vote("dan", "b", verified=False, **early), vote("eve", "b", at_ms=(EARLY_MS - 1,))
-    assert counting.weigh_early(stored(*votes, *others), poll(), EARLY_MS) == FaultyVotes({"a": 1})
+    hbase = stored(*votes, *others)
+    late_opening = doubts.Doubt("early", ((EARLY_MS, OPENED_MS),))
+    judgement = doubts.judge(hbase, poll(), Count(hbase, poll()), is_semi, [late_opening], None)
+    assert judgement.sentence.startswith("unverified and early votes could change the winner")
+    assert sorted(judgement.sentence.partition("(")[2].removesuffix(")").split(", ")) == ["1 for a", "1 for b"]
 
 
 @pytest.mark.parametrize(
