@@ -5,6 +5,7 @@ import math
 import random
 import re
 from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
 
 import pytest
 import yaml
@@ -164,6 +165,8 @@ def test_show_capacity_answers_first_and_for_the_declared_shows(project, capsys)
 @pytest.mark.parametrize("words", [["-t", "production"], ["--updates", "1e6"]])
 def test_the_budget_needs_no_account_and_each_price_has_its_source(capsys, monkeypatch, words):
     monkeypatch.setattr("socket.socket.connect", lambda *_: pytest.fail("it has asked the network"))
+    off_air = datetime(2027, 1, 9, 12, tzinfo=UTC)  # on air, the month has only the rest of its first broadcast
+    monkeypatch.setattr("primetime.cli.show_capacity.datetime", SimpleNamespace(now=lambda _: off_air))
     budget = result(capsys, "show", "capacity", *words)["budget"]
     assert budget["vcpus"] == {"on-demand": {"peak": 42 * 2 + 22, "most": 90 * 2 + 22}}
     assert budget["reservations"]["quiz"]["units"] == 8250
