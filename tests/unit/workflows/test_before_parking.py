@@ -1,22 +1,26 @@
 """The refusals, and the order of steps, that stand before parking terminates collectors and deletes their spools."""
 
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
+from primetime.core import interruptions
 from primetime.core.errors import PrimetimeError
 from primetime.core.progress import SILENT
+from primetime.inventory.records import guard_record
 from primetime.providers.ec2.parking_record import Phase
 from primetime.topology import NodeSpec, load
 from primetime.workflows import parking as workflow
+from primetime.workflows.change import Change
+from primetime.workflows.guards import air
+from primetime.workflows.policy import Overrides
 from tests.support.steps import Refused, Steps
 
 TOPOLOGY = replace(load("demo"), protect_shows=True)
 MEMBER = NodeSpec("edge-1", ("collector",), 512)
-SHOW = Mock(since=datetime(2026, 11, 28, 20), until=datetime(2026, 11, 28, 21))
 DELETIONS = ("empty_groups", "delete_shipped")
 
 
@@ -43,7 +47,8 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> Steps:
     steps.replace(workflow.preview, "note_finished")
     steps.replace(workflow.reservations, "warnings", [])
     steps.replace(workflow.ec2_live, "machines", [MEMBER])
-    steps.replace(workflow.guard_record, "strictest", TOPOLOGY)
+    monkeypatch.setattr(guard_record, "read", lambda *_: None)
+    monkeypatch.setattr(air, "_find_live_polls", lambda _: [])
     steps.replace(workflow.lock, "require_free")
     steps.replace(workflow.members, "unshipped_volumes", [])
     steps.replace(workflow.ledger, "check_ledger", ledger_with())
@@ -52,7 +57,7 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> Steps:
     steps.replace(workflow.orphaned_spools, "volume_driver", Mock(ex_mark_volume=steps.function("mark")))
     steps.replace(workflow.orphaned_spools, "delete_shipped")
     monkeypatch.setattr(workflow.maintenance, "windows", lambda _: {})
-    monkeypatch.setattr(workflow, "shows_within", lambda *_: [])
+    monkeypatch.setattr(air, "shows_within", lambda *_: [])
     monkeypatch.setattr(workflow, "pause", lambda _: None)
     monkeypatch.setattr(workflow, "STORED_S", 0)
     return steps
@@ -60,7 +65,9 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> Steps:
 
 def park(frozen: tuple[str, ...] = ()) -> None:
     provider = Mock(topology=TOPOLOGY, services=Mock(calls=[]), frozen_groups=lambda: frozen)
-    workflow.Parking(provider, Mock(), SILENT).park(Mock(plan=""))
+    change = Change(provider, "up", Overrides(during_show=True))
+    with interruptions.listening(TOPOLOGY.name, change.listener):
+        workflow.Parking(provider, change, SILENT).park(Mock(plan=""))
 
 
 def test_members_end_after_the_ledger_and_the_backup_and_their_spools_go_after_another_ledger(steps: Steps) -> None:
@@ -98,14 +105,16 @@ def test_no_member_ends_while_events_may_be_at_risk(steps: Steps, owner, name: s
 
 @pytest.mark.parametrize(
     ("begins", "refusal"),
-    [("now", "on air until 21:00"), ("soon", "on air from 20:00"), ("during the backup", "on air until 21:00")],
+    [("now", "on air until"), ("soon", "on air from"), ("during the backup", "on air until")],
 )
 def test_no_member_ends_near_a_show(steps: Steps, begins: str, refusal: str) -> None:
     def shows_within(_: object, margin: timedelta) -> list[Mock]:
-        is_within = {"now": True, "soon": bool(margin), "during the backup": "back_up" in steps.begun}
-        return [SHOW] if is_within[begins] else []
+        if begins == "during the backup" and "back_up" not in steps.begun:
+            return []
+        since = datetime.now(UTC) + timedelta(minutes=30 if begins == "soon" else -30)
+        return [Mock(since=since, until=since + timedelta(hours=1))]
 
-    steps.monkeypatch.setattr(workflow, "shows_within", shows_within)
+    steps.monkeypatch.setattr(air, "shows_within", shows_within)
     with pytest.raises(PrimetimeError, match=refusal):
         park()
     assert steps.among(*DELETIONS) == []

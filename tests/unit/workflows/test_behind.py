@@ -150,14 +150,14 @@ def test_a_refusal_names_everything_and_its_advice_keeps_what_is_guarded(own):
 
 
 @pytest.mark.parametrize("action", ["up", "converge"])
-def test_a_terminal_asks_before_a_readmission_whatever_the_options(own, action):
+def test_a_terminal_asks_before_a_readmission_despite_yes_and_allow_behind(own, action):
     own.declare()
     own.apply()
     git(own.folder, "restore", ".")
     confirmation.ask_with(lambda _: "")
     for allow_behind in (False, True):
         with pytest.raises(NotConfirmed, match="admit the revoked key of second"):
-            own.apply(action, allow_behind=allow_behind)
+            own.apply(action, allow_behind=allow_behind, accept=())
     assert own.record.revoked == REVOKED
 
 
