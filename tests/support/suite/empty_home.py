@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.core import masking
+from primetime.core import connections, masking
 
 
 @pytest.hookimpl(wrapper=True)
@@ -25,4 +25,5 @@ def module_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         patch.setenv("PRIMETIME_HOME", str(home))
         patch.delenv("PRIMETIME_TOPOLOGY", raising=False)  # tests run `converge --yes` without naming a topology
         patch.setattr(masking, "_concealed", {})  # the secrets of other files may be ordinary words in this one
+        patch.setattr(connections, "_routes", {})  # moto gives the same addresses to the hosts of other files
         yield home
