@@ -29,7 +29,7 @@ address = "127.0.0.1" if ["", "0"].include?(address)
 address = UDPSocket.open { |probe| probe.connect("192.0.2.1", 9) && probe.addr.last } if address == "1"
 is_shared = address != "127.0.0.1"
 variables = ENV.slice(*%w[PRIMETIME_TOPOLOGY PRIMETIME_DEMO_OPTIONS PRIMETIME_TIME_FACTOR PRIMETIME_PORT PRIMETIME_SHARE])
-# For hints: primetime/core/launcher.py. Git Bash and its like set MSYSTEM.
+# For hints: primetime/core/messages/launcher.py. Git Bash and its like set MSYSTEM.
 launcher = Vagrant::Util::Platform.windows? && !ENV["MSYSTEM"] ? "vagrant:powershell" : "vagrant"
 options = ["--port", port.to_s, "--share", "0.0.0.0", "--public", "http://#{address}:#{port}"]
 assignments = variables.merge("PRIMETIME_LAUNCHER" => launcher).map { |pair| pair.join("=") }

@@ -15,7 +15,7 @@ from statistics import median
 from bench import ladder, servers, wrk
 from bench.servers import Server
 from primetime.core.errors import PrimetimeError
-from primetime.core.quantities import seconds
+from primetime.core.parsing.quantities import seconds
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
 

@@ -30,10 +30,10 @@ from bench.wrk import WITH
 from primetime.agents.audience import parquet, rollups
 from primetime.agents.audience.settle import settle
 from primetime.core.event import ulid
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import table
+from primetime.data.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
 from primetime.providers.doctor import prerequisites
-from primetime.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
 from tests.support.servers.postgres_server import PostgresServer, programs
 from tests.support.waiting import wait_for
 

@@ -18,9 +18,9 @@ from primetime.core.terminal.console import table
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.phones import headers
-from primetime.rehearsal.ids import event_id, new_run
-from primetime.rehearsal.seeding.send import Sender
 from primetime.rolespec.settings import from_data
+from primetime.shows.rehearsal.ids import event_id, new_run
+from primetime.shows.rehearsal.seeding.send import Sender
 from primetime.topology import NodeSpec
 from roles.shipper.settings import Shipper
 

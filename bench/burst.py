@@ -20,16 +20,16 @@ from typing import Any
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import row_key
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.paths import REPO
-from primetime.core.quantities import count, seconds
 from primetime.core.terminal.console import table
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.ids import event_id, new_run
-from primetime.rehearsal.plan import SENDING_SHARE, Burst, Plan
-from primetime.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.ids import event_id, new_run
+from primetime.shows.rehearsal.plan import SENDING_SHARE, Burst, Plan
+from primetime.shows.rehearsal.worker_messages import ACKED
 from primetime.topology import load
 
 SETTLED_WITHIN_S = 300

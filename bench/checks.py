@@ -16,7 +16,7 @@ from bench.since import running
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.environment import machine
+from primetime.shows.rehearsal.environment import machine
 
 HEADINGS = ("verify of", "checks", "commands in pytest", "own runner, s", "pytest, s", "ratio")
 

@@ -26,7 +26,7 @@ from bench.ports import free_port
 from bench.terraform import configuration
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 
 PRIMETIME = str(REPO / "bin" / "primetime")

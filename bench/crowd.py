@@ -19,9 +19,9 @@ from bench.accept import GENERATOR_CORE, MAX_SECONDS, SERVER_CORE
 from bench.servers import Server
 from primetime.certificates.trust import exchanging_keys_like_phones
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.paths import REPO
-from primetime.core.quantities import count, seconds
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
 from primetime.topology.shows.capacity_data import HELD_CONNECTIONS

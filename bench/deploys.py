@@ -18,7 +18,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, REPO, child_environment
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.environment import machine
+from primetime.shows.rehearsal.environment import machine
 
 # 30 operations. With a new RELEASE, each has something to do.
 ROLE = """import os

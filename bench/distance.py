@@ -23,7 +23,7 @@ from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.live import live
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.environment import machine
+from primetime.shows.rehearsal.environment import machine
 from primetime.topology import load
 
 PARTS = ("ansible", "forwarded")

@@ -30,18 +30,18 @@ from bench.revisions import COMMAND_S, Side, revision, wait_until_quiet
 from bench.since import running
 from bench.slow_link import Link
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import REPO
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
 from primetime.core.waiting import wait_until
+from primetime.data.storage.tables import ledger, ledger_merge
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
-from primetime.ledger import spool_survey
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.environment import machine
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.storage.tables import ledger, ledger_merge
+from primetime.shows.ledger import spool_survey
+from primetime.shows.rehearsal.environment import machine
+from primetime.shows.rehearsal.plan import Burst, Plan
 from primetime.topology import load
 
 SHOW = "evening"

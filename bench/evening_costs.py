@@ -20,11 +20,11 @@ import yaml
 from primetime.core.errors import PrimetimeError
 from primetime.core.parallel import in_parallel
 from primetime.core.waiting import pause, wait_until
+from primetime.data.storage.hbase import admin
+from primetime.data.storage.tables.ledger import events_read
 from primetime.inventory.clients.hbase import gateway_of, hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
-from primetime.storage.hbase import admin
-from primetime.storage.tables.ledger import events_read
 from primetime.topology import load
 from tests.support.hbase.evening import phone_events
 from tests.support.shipping import SHOW

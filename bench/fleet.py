@@ -11,12 +11,12 @@ from typing import cast
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.event import DIGEST_LENGTH, qualifier, row_key, ulid
 from primetime.core.parallel import in_parallel
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.storage.hbase import Cell, Hbase
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.tables import digests, evidence, ledger, segment_polls, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.data.storage.hbase import Cell, Hbase
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.tables import digests, evidence, ledger, segment_polls, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 from tests.support.shipping import Writer
 
 WORKERS, SEGMENT_MS = 2, 10_000  # each worker of a collector has its own lane

@@ -15,11 +15,12 @@ from pathlib import Path
 from typing import Any
 
 from bench import accept, revisions, servers, wrk
+from bench.revisions import in_layout_of
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import table
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import MAX_USUAL_CONNECTIONS, Burst, Plan
-from primetime.rehearsal.worker_messages import ACKED, Tally, WorkerAssignment
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import MAX_USUAL_CONNECTIONS, Burst, Plan
+from primetime.shows.rehearsal.worker_messages import ACKED, Tally, WorkerAssignment
 
 CASES = ((1, 300_000), (10, 1_000_000))  # batch, updates
 WRK_S = 5
@@ -31,7 +32,8 @@ def send(code: Path, batch: int, updates: int, port: int) -> int:
     burst = Burst(new_run(time.time_ns() // 1_000_000), Plan(**plan))
     share = json.loads(WorkerAssignment(burst, [("127.0.0.1", port)], MAX_USUAL_CONNECTIONS).to_json())
     share["burst"]["plan"] = plan  # without the fields that an earlier revision does not know
-    command, pipe = [sys.executable, "-m", "primetime.rehearsal.worker"], subprocess.PIPE
+    command = [sys.executable, "-m", in_layout_of(code, "primetime.shows.rehearsal.worker")]
+    pipe = subprocess.PIPE
     environment = os.environ | {"PYTHONPATH": str(code)}
     with subprocess.Popen(command, cwd=code, env=environment, stdin=pipe, stdout=pipe, text=True) as process:
         assert process.stdin and process.stdout

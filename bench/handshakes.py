@@ -23,7 +23,7 @@ from bench.wrk import SHOW
 from primetime.certificates import own_authority
 from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import PrimetimeError
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.drivers.nspawn import images, prepared
 from primetime.providers.doctor import prerequisites

@@ -21,16 +21,16 @@ from bench import accept, servers
 from bench.handshake_client import paused
 from bench.hold_client import burst_of
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.paths import REPO
-from primetime.core.quantities import count, seconds
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
+from primetime.data.storage.spool import record
+from primetime.data.storage.spool.directory import Spool
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.browsers import Browsers
-from primetime.rehearsal.environment import machine
-from primetime.rehearsal.ids import event_id, new_run
-from primetime.storage.spool import record
-from primetime.storage.spool.directory import Spool
+from primetime.shows.rehearsal.browsers import Browsers
+from primetime.shows.rehearsal.environment import machine
+from primetime.shows.rehearsal.ids import event_id, new_run
 from primetime.topology.shows.capacity_data import HELD_CONNECTIONS
 from roles.collector.settings import Collector
 

@@ -14,8 +14,8 @@ from http import HTTPStatus
 
 from bench.wrk import SHOW
 from primetime.certificates.trust import exchanging_keys_like_phones
-from primetime.rehearsal.browsers import Browsers
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.browsers import Browsers
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 TIMEOUT_S, KEEP_WARM_S, TOKEN_S, ATTEMPTS = 120, 200, 3600, 30
 

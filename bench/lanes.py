@@ -16,15 +16,15 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.shipper import HBASE, region_server, write_spool
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import REPO
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
 from tests.support.servers.postgres_server import PostgresServer
 
 BURST_PER_S = 200_000  # a million events in five seconds
 _HBASE = f"""
-from primetime.storage.hbase.regions import Region, Regions, Server
-from primetime.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.hbase.regions import Region, Regions, Server
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from roles.shipper.settings import Shipper
 
@@ -38,7 +38,7 @@ sink = HbaseSink(Spool(folder), hbase, batch_events=Shipper.hbase_batch_events)
 _WAREHOUSE = """
 import psycopg
 from primetime.agents.shipper.warehouse_lane import Login, WarehouseSink
-from primetime.core.allocator import keep_freed_memory
+from primetime.core.processes.allocator import keep_freed_memory
 
 class Here(Login):
     def connect(self):
@@ -50,7 +50,7 @@ sink = WarehouseSink(Spool(folder), Here("", 0, "", str), batch_events=30_000)
 _SHIP = """
 import os, shutil, sys, time
 from pathlib import Path
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 folder, more, where, wanted = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3], int(sys.argv[4])
 {sink}
 def ship():

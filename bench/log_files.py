@@ -21,7 +21,7 @@ from bench.ports import free_port
 from primetime.artifacts import jars
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
 

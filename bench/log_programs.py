@@ -12,7 +12,7 @@ from bench import servers
 from bench.ports import free_port
 from primetime.core.files import write_text
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from roles.logs.settings import LogsSender
 
 RECEIVER = "/lib/systemd/systemd-journal-remote"

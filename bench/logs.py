@@ -14,7 +14,7 @@ from pathlib import Path
 from bench import log_files, log_senders
 from bench.log_programs import find_sender
 from primetime.core.errors import PrimetimeError
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.core.waiting import wait_until
 from primetime.inventory.live import live

@@ -26,15 +26,15 @@ from bench.poll import FEW_VOTERS
 from bench.poll_timing import send
 from bench.revisions import Side, wait_until_quiet
 from bench.slow_link import Link
-from primetime.core import host_knowledge
 from primetime.core.files import write_text
+from primetime.core.hosts import host_knowledge
 from primetime.core.paths import HOME_VARIABLE, REPO
 from primetime.core.terminal.console import table
 from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.live import live
-from primetime.rehearsal.plan import Plan
 from primetime.rolespec.settings import local_host_packages
+from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import load
 from primetime.topology.parsing.validate_cluster import inventory_groups
 from primetime.topology.shows import series

@@ -23,7 +23,7 @@ from bench.ports import free_port
 from primetime.certificates import own_authority
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.core.waiting import wait_for
 from primetime.topology.app import App

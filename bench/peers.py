@@ -24,8 +24,8 @@ from bench.servers import Server
 from bench.toolchains import Unavailable
 from primetime.artifacts import jars
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.parsing.quantities import seconds
 from primetime.core.paths import REPO, cache
-from primetime.core.quantities import seconds
 from primetime.core.terminal.console import table
 from primetime.providers.doctor import prerequisites
 

@@ -14,11 +14,11 @@ from functools import lru_cache
 from hashlib import blake2b
 
 from primetime.core.event import CROCKFORD, ID_LENGTH, crockford
-from primetime.rehearsal import worker
-from primetime.rehearsal.ids import started_ms
-from primetime.rehearsal.plan import Burst
-from primetime.rehearsal.worker_messages import WorkerAssignment
-from primetime.rehearsal.worker_pool import Sender, this_machine
+from primetime.shows.rehearsal import worker
+from primetime.shows.rehearsal.ids import started_ms
+from primetime.shows.rehearsal.plan import Burst
+from primetime.shows.rehearsal.worker_messages import WorkerAssignment
+from primetime.shows.rehearsal.worker_pool import Sender, this_machine
 
 CLOCK_ERROR_MS = 1000  # of a phone, in either direction
 DELAYS_MS = 20_000  # a stream is up to so much later than cable

@@ -14,9 +14,9 @@ from typing import Any
 from bench.revisions import COMMAND_S
 from primetime.core import ssh
 from primetime.core.build_once import build_once
+from primetime.core.downloads.pip import run_pip
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
-from primetime.core.pip import run_pip
 from primetime.inventory.model import Inventory
 from roles.base.settings import Base
 from roles.collector.settings import Collector

@@ -23,16 +23,16 @@ from primetime.agents.shipper.poll_publisher import EVERY_S, answer_line
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import table
 from primetime.core.texts import ENGLISH
 from primetime.core.waiting import wait_for
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.data.storage.spool.directory import ANSWERS_FILE
 from primetime.inventory.live import live
-from primetime.ledger import spool_survey
-from primetime.rehearsal.plan import Plan
-from primetime.shows.vote_results import room_spec
-from primetime.storage.polls.records import Mark, Poll
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.shows.ledger import spool_survey
+from primetime.shows.polls.vote_results import room_spec
+from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import load
 from primetime.topology.shows import series
 

@@ -17,8 +17,8 @@ from bench.poll_timing import DEADLINE_S, Row, Votes, send_as_phones, watching_l
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.inventory.live import live
-from primetime.ledger.shipped import longest_commit_ms
-from primetime.rehearsal.plan import Plan
+from primetime.shows.ledger.shipped import longest_commit_ms
+from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import load
 from primetime.topology.shows import series
 

@@ -19,22 +19,22 @@ import orjson
 from bench import phones, services
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, child_environment
+from primetime.data.storage.tables import forgotten
+from primetime.data.storage.tables.ledger import events_read
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.ledger import spool_survey
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.steady_phones import entrances_of
-from primetime.rehearsal.worker_messages import ACKED
-from primetime.rehearsal.worker_pool import Sender
-from primetime.shows.polls.count_jobs import COUNTING
-from primetime.storage.tables import forgotten
-from primetime.storage.tables.ledger import events_read
+from primetime.shows.ledger import spool_survey
+from primetime.shows.polls.count.count_jobs import COUNTING
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.steady_phones import entrances_of
+from primetime.shows.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal.worker_pool import Sender
 from primetime.topology import load
 from primetime.topology.shows import series
-from primetime.workflows.forget import wait_for_shippers
+from primetime.workflows.data.forget import wait_for_shippers
 
 WATCH_EVERY_S = 0.2
 DEADLINE_S = 300  # of a request, on a busy machine

@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 from primetime.core.terminal.console import table
-from primetime.storage.hbase import Hbase
+from primetime.data.storage.hbase import Hbase
 from tests.support.hbase.loopback import LoopbackHbase, running
 from tests.support.hbase.traffic import Traffic, longest_pauses, probing, stored_events
 

@@ -23,6 +23,15 @@ from primetime.drivers.nspawn import cgroup
 HOUR = "hour-1"  # a show with events over an hour
 COMMAND_S = 3600
 QUIET_WITHIN_S, QUIET_S, QUIET_CORES = 10.0, 0.5, 0.4
+_MOVED_PACKAGES = {"primetime.data.storage": "primetime.storage", "primetime.shows.rehearsal": "primetime.rehearsal"}
+
+
+def in_layout_of(code: Path, program: str) -> str:
+    """A program or a module's name, with the names that the packages have in a revision."""
+    for name, earlier in _MOVED_PACKAGES.items():
+        if (code / earlier.replace(".", "/")).is_dir():
+            program = program.replace(name, earlier)
+    return program
 
 
 def _is_quiet() -> bool:

@@ -21,10 +21,10 @@ from bench import salts
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import qualifier, ulid
-from primetime.core.quantities import count
+from primetime.core.parsing.quantities import count
 from primetime.core.waiting import wait_until
+from primetime.data.storage.hbase import Cell, Hbase, admin
 from primetime.inventory.live import live
-from primetime.storage.hbase import Cell, Hbase, admin
 from primetime.topology import load
 
 TABLE = "bench_rowkey"

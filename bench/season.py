@@ -23,11 +23,11 @@ import redis
 from primetime.core.event import qualifier, row_key, salt, ulid
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import table
-from primetime.storage.hbase import Hbase
-from primetime.storage.hbase.regionserver_client import DirectHbase
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import digests, evidence, ledger, ledger_merge, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import digests, evidence, ledger, ledger_merge, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
 from tests.support.hbase.loopback import LoopbackHbase, running
 from tests.support.servers.redis_server import RedisServer
 

@@ -7,15 +7,15 @@ import time
 from base64 import urlsafe_b64encode
 from pathlib import Path
 
-from primetime.core.progress import SILENT
-from primetime.storage.hbase import Hbase
-from primetime.storage.hbase.reading_client import ReadingHbase
+from primetime.core.messages.progress import SILENT
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.hbase.reading_client import ReadingHbase
 
 
 def back_up(hbase: Hbase, folder: Path) -> None:
-    importlib.import_module("primetime.backup.scheduled")  # each process loads what its command loads
-    from primetime.archive.places import open_destination
-    from primetime.backup import pruning, snapshot, taking, vault
+    importlib.import_module("primetime.data.backup.scheduled")  # each process loads what its command loads
+    from primetime.data.archive.places import open_destination
+    from primetime.data.backup import pruning, snapshot, taking, vault
 
     place = vault.Vault(open_destination(str(folder / "place"), ""), urlsafe_b64encode(bytes(32)).decode())
     new = snapshot.Backup("season", time.time_ns() // 1_000_000)
@@ -24,8 +24,8 @@ def back_up(hbase: Hbase, folder: Path) -> None:
 
 def check_ledger(hbase: Hbase, folder: Path, prints: bool) -> None:
     importlib.import_module("primetime.cli.ledger")
-    from primetime.ledger import check, report
-    from primetime.storage.counts.client import Login, connect
+    from primetime.data.storage.counts.client import Login, connect
+    from primetime.shows.ledger import check, report
 
     login = Login("controller", (folder / "redis.password").read_text)
     client = connect(login, unix_socket_path=str(folder / "redis.sock"))

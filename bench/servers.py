@@ -23,7 +23,7 @@ from primetime.certificates import own_authority
 from primetime.core import architectures
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from roles.collector.settings import Collector
 
 TEMPLATES = REPO / "templates" / "collector"

@@ -28,16 +28,16 @@ from uuid import UUID
 from zlib import crc32
 
 from bench import phones
-from bench.revisions import revision
+from bench.revisions import in_layout_of, revision
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import table
+from primetime.data.storage.protobuf import delimited, field, fields, messages, read_delimited
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.browsers import VIEWER
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
+from primetime.shows.rehearsal.browsers import VIEWER
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 GROUP = 1500  # about the number of events that a collector commits at once in a burst
 SEGMENT = 300_000
@@ -69,11 +69,11 @@ import os, sys, time
 from contextlib import suppress
 from pathlib import Path
 sink, folder, where = sys.argv[1:]
-from primetime.storage.hbase.regions import Region, Regions, Server
-from primetime.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.hbase.regions import Region, Regions, Server
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.redis_sink import RedisSink
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from roles.shipper.settings import Shipper
 import redis
 
@@ -92,7 +92,7 @@ else:
     ships = RedisSink(spool, redis.Redis(unix_socket_path=where, decode_responses=True), batch_events=5000)
 if names := os.environ["FORGOTTEN"].split():
     from primetime.agents.shipper.forgotten_cache import ForgottenCache
-    from primetime.storage.tables.forgotten import ForgottenViewers
+    from primetime.data.storage.tables.forgotten import ForgottenViewers
     salted = ForgottenViewers(b"production")
     listed = ForgottenViewers(salted.salt, frozenset(map(salted.hash, names)))
     setattr(ships, "_forgotten" if sink == "hbase" else "forgotten", ForgottenCache(lambda: listed, 3600))
@@ -200,7 +200,7 @@ def cpu_s(code: Path, sink: str, spool: Path, port: str, events: int, forgotten:
         shutil.copytree(spool, copy, copy_function=os.link)
         where = port if sink == "hbase" else servers.enter_context(redis_server(Path(name)))
         variables = {"PYTHONPATH": str(code), "EVENTS": str(events), "FORGOTTEN": " ".join(forgotten)}
-        command = [sys.executable, "-B", "-c", _SHIP, sink, str(copy), where]
+        command = [sys.executable, "-B", "-c", in_layout_of(code, _SHIP), sink, str(copy), where]
         done = subprocess.run(command, env=os.environ | variables, cwd=code, capture_output=True, text=True)
     if done.returncode:
         raise PrimetimeError(f"the {sink} lane of {code} failed: {done.stderr[-1000:]}")

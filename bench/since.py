@@ -23,19 +23,19 @@ from bench import services
 from bench.revisions import COMMAND_S, HOUR, Side, revision
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, REPO, cache, child_environment
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
+from primetime.data.storage.hbase import admin
 from primetime.drivers.nspawn import cgroup
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory.clients.hbase import gateway_of
 from primetime.inventory.live import live
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal.environment import machine
-from primetime.rehearsal.seeding.send import send
-from primetime.storage.hbase import admin
+from primetime.shows.rehearsal.environment import machine
+from primetime.shows.rehearsal.seeding.send import send
 from primetime.topology import load
-from primetime.workflows.ledger import RUNS
+from primetime.workflows.data.ledger import RUNS
 from roles.hbase.settings import HbaseRegionserver
 
 PARTS = ("first", "demo", "starts", "commands", "verify", "million", "https", "bursts", "stored", "hosts", "checks")

@@ -20,8 +20,8 @@ from typing import Any
 
 from bench import toolchains
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import REPO
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
 from primetime.shows.signal import dependencies
 from primetime.shows.signal.code import DEPTH

@@ -23,11 +23,11 @@ from bench import accept, servers
 from bench.servers import Server
 from bench.wrk import SHOW
 from primetime.certificates.trust import Trust
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import table
-from primetime.rehearsal.connection import IDLE, LATER, TlsConnection
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.connection import IDLE, LATER, TlsConnection
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 MAX_PHONES, MAX_SECONDS = 10_000, 120.0
 TURN_S = 0.02  # a period, in which the collector runs for its share

@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.audience import children_cpu_s, tree_cpu_s
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import REPO
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
 from tests.support.servers.postgres_server import PostgresServer
 

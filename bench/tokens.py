@@ -20,15 +20,15 @@ from bench.accept import GENERATOR_CORE, SERVER_CORE, ready
 from bench.ports import free_port
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.paths import REPO
-from primetime.core.quantities import count, seconds
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import table
 from primetime.core.waiting import wait_until
-from primetime.rehearsal.browsers import Browsers
-from primetime.rehearsal.environment import machine
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.browsers import Browsers
+from primetime.shows.rehearsal.environment import machine
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 CONNECTIONS, LONGEST_S = 256, 3600
 WARM_VOTES, WARM_WITHIN_S = 5000, 120

@@ -20,8 +20,8 @@ from statistics import median
 from bench.revisions import HOUR, Side, revision, wait_until_quiet
 from bench.since import running
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import count
 from primetime.core.paths import REPO
-from primetime.core.quantities import count
 from primetime.core.terminal.console import table
 from primetime.core.waiting import wait_for
 from primetime.drivers.nspawn import cgroup
@@ -29,12 +29,12 @@ from primetime.inventory import phones
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.providers.doctor import prerequisites
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.environment import machine
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.read_back import StoredEvents
-from primetime.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.environment import machine
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.read_back import StoredEvents
+from primetime.shows.rehearsal.worker_messages import ACKED
 from primetime.topology import load
 
 UNIT, CONFIG = "primetime-collector.service", "/etc/primetime/collector/nginx.conf"

@@ -12,7 +12,7 @@ from bench.beside_warehouse import accepted, lanes, readable
 from bench.burst import Bench
 from primetime.core import ssh
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import table
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory

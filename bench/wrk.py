@@ -7,8 +7,8 @@ from dataclasses import dataclass
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
-from primetime.rehearsal.ids import new_run
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.shows.rehearsal.ids import new_run
 
 SHOW = "bench-accept"
 # libluajit2 by name, because wrk may otherwise install a LuaJIT that nginx's Lua module does not support

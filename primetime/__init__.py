@@ -3,32 +3,32 @@
 Each package imports only from those below it, and none imports agents/. The one exception is the table of names in
 providers/__init__.py, through which inventory/ gets a provider's hosts and state:
 
-    cli/          one file per command
-    project/      a project folder: scaffolds, static checks, roles on fresh hosts, trials of a change
-    drills/       scenarios in Gherkin: traffic, faults, changes and limits
-    stage/        the live page
-    workflows/    the work of commands, without options or printing
-    shows/        stored shows: reports, audiences, results of votes, deletion
-    ledger/       is anything missing: ledger, dead letters, reconcile
-    rehearsal/    load generator, certificate, seeded shows
-    providers/    a folder for each provider: plan, create, find, scale, remove; doctor
-    machines/     work on the running hosts of any provider: roll, patch, replace; expiry
-    verify/       proves each role's checks on live hosts, and the firewalls between them
-    converge/     everything that touches pyinfra: operations that roles call, and running deploy.py
-    jobs/         runs a command's work on a host beside the data
-    logs/         the hosts' logs, merged by time
-    inventory/    a topology's live machines: addresses, firewall rules, host data; their records, clients of stores
-    health/       the one judge of a host's services
-    topology/     the YAML file, checked: nodes, shows, schedule, capacity, secrets
-    certificates/ this machine's own authority, ACME, and what a certificate says
-    backup/       what is stored, encrypted, and its way back
-    archive/      shows for others to read: as files, and in other databases
-    agents/       programs that run on the hosts: shipper, guard, worker, stream reader, audience
-    storage/      formats and clients for hosts and the control machine: spool, HBase, counts, warehouse
-    drivers/      libcloud drivers: nspawn, vagrant, AWS
-    artifacts/    jars, wheels and Debian packages, built once on the controlling machine
-    rolespec/     what a role declares: endpoints, settings, dependencies, heap weights, alerts
-    core/         errors, paths, console, subprocesses, locks, ssh, the event format
+    cli/                 one file per command
+    project/             a project folder: scaffolds, static checks, roles on fresh hosts, trials of a change
+    shows/drills/        scenarios in Gherkin: traffic, faults, changes and limits
+    shows/stage/         the live page and the producer's desk
+    shows/polls/actions/ the work of `poll`
+    workflows/           the work of all other commands, without options or printing
+    shows/               polls and their results; reports, audiences and erasure of stored shows
+    shows/ledger/        is anything missing: ledger, dead letters, reconcile
+    shows/rehearsal/     load generator, its certificate, seeded shows
+    providers/           a folder for each provider: plan, create, find, scale, remove; doctor
+    maintenance/         work on the running hosts of any provider: roll, patch, replace, notify
+    verify/              proves each role's checks on live hosts, and the firewalls between them
+    converge/            everything that touches pyinfra: operations that roles call, and running deploy.py
+    jobs/                runs a command's work on a host beside the data
+    logs/                the hosts' logs, merged by time
+    inventory/           a topology's live machines: addresses, firewall rules, host data, records, clients of stores
+    health/              the one judge of a host's services
+    topology/            the YAML file, checked: nodes, shows, schedule, capacity, secrets
+    certificates/        TLS: this machine's own authority, ACME, and what a certificate says
+    data/                backups, and archives for others to read
+    agents/              programs that run on the hosts: shipper, guard, worker, stream reader, audience
+    data/storage/        formats and clients for hosts and the control machine: spool, HBase, counts, warehouse
+    drivers/             libcloud drivers: nspawn, vagrant, AWS
+    artifacts/           jars, wheels and Debian packages, built once on the controlling machine
+    rolespec/            what a role declares: endpoints, settings, dependencies, heap weights, alerts
+    core/                errors, paths, console, subprocesses, locks, ssh, the event format
 """
 
 import os as _os

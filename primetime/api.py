@@ -5,8 +5,7 @@ import logging
 from primetime.cli.environment import normalise
 from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.progress import Reporter
-from primetime.core.refusals import (
+from primetime.core.guards.refusals import (
     CheckoutBehind,
     DataProtected,
     EmptySelector,
@@ -16,16 +15,17 @@ from primetime.core.refusals import (
     Refusal,
     ShowOnAir,
 )
+from primetime.core.messages.progress import Reporter
 from primetime.core.terminal.console import Console
 from primetime.inventory.selection import Selection
 from primetime.providers.base import Created, Deleted, DeletionPlan, DownOptions, Plan, PlanOptions, Result, UpOptions
 from primetime.topology import Topology, load
-from primetime.workflows.converge import Converged, converge
-from primetime.workflows.down import down, plan_down, remove_nodes
-from primetime.workflows.plan import plan
-from primetime.workflows.policy import Overrides
-from primetime.workflows.up import up
-from primetime.workflows.verify import verify
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle.converge import Converged, converge
+from primetime.workflows.lifecycle.down import down, plan_down, remove_nodes
+from primetime.workflows.lifecycle.plan import plan
+from primetime.workflows.lifecycle.up import up
+from primetime.workflows.lifecycle.verify import verify
 
 __all__ = [
     "CheckoutBehind",

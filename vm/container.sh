@@ -18,7 +18,7 @@ case ${1:--} in
     *) exec "$@" ;;
 esac
 . "$(dirname "$0")/run-demo.sh"
-# For hints: primetime/core/launcher.py. By default, the host name is the start of the container's id.
+# For hints: primetime/core/messages/launcher.py. By default, the host name is the start of the container's id.
 engine=docker
 [ ! -e /run/.containerenv ] || engine=podman
 id=$(uname -n | grep -Ex '[0-9a-f]{12}' || true)

@@ -37,7 +37,7 @@ write_command() { # the command `primetime` of this machine
     echo "exec sh $top/primetime/bin/primetime \"\$@\""
 }
 
-launcher() { # how the user has reached this machine, for hints: primetime/core/launcher.py
+launcher() { # how the user has reached this machine, for hints: primetime/core/messages/launcher.py
     host_name=$(uname -n)
     if [ "${PRIMETIME_LAUNCHER:-}" ]; then
         echo "$PRIMETIME_LAUNCHER"

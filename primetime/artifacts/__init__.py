@@ -12,9 +12,9 @@ from pathlib import Path
 from primetime.artifacts import bundle, debs, jars
 from primetime.artifacts.debs import DebSet
 from primetime.core import architectures, distributions
+from primetime.core.messages.progress import Progress
 from primetime.core.parallel import in_parallel
 from primetime.core.paths import REPO
-from primetime.core.progress import Progress
 from primetime.rolespec.settings import local_host_packages
 
 # The programs that timers (converge/scheduled_job.py) and commands (jobs/) run on hosts,
@@ -23,10 +23,13 @@ JOBS = bundle.Bundle(
     "jobs",
     REPO / "requirements" / "run.lock",
     (
-        *("__init__.py", "core", "drivers", "storage", "archive", "backup", "certificates"),
+        *("__init__.py", "core", "drivers", "data", "certificates"),
         # the timer of `show ready` runs the command's own code
-        *("rolespec", "artifacts", "topology", "inventory", "converge", "verify", "machines", "rehearsal", "shows"),
-        *("health", "logs", "jobs", "providers", "ledger", "workflows"),
+        *("rolespec", "artifacts", "topology", "inventory", "converge", "verify", "maintenance"),
+        *("health", "logs", "jobs", "providers", "workflows"),
+        *("shows/__init__.py", "shows/ages_job.py", "shows/audience", "shows/erasure", "shows/events", "shows/flow"),
+        *("shows/ledger", "shows/polls", "shows/ready", "shows/rehearsal", "shows/report", "shows/signal"),
+        "shows/spreadsheets",
     ),
 )
 

@@ -21,11 +21,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote, unquote
 
-from primetime.core import file_lock
-from primetime.core.download_errors import download_error
+from primetime.core.downloads.download_errors import download_error
+from primetime.core.filesystem import file_lock
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import cache, program_beside
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 
 FETCH_TIMEOUT_S = 900  # for a slow mirror, or another process that fetches the same set
 _RESPONSE_TIMEOUT_S = 15  # how long to wait for an answer of the mirror

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from primetime.core.errors import UsageError
+from primetime.core.parsing.text_files import decoded, read_text
 from primetime.core.paths import REPO, page, project
-from primetime.core.text_files import decoded, read_text
 
 SOURCE = REPO / "jars"
 POM = "pom.xml"

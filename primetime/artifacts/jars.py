@@ -15,12 +15,12 @@ from pathlib import Path
 
 from primetime.artifacts.jar_pins import LOCK, POM, SOURCE, format_lock, in_use, lock_command, read_lock, version
 from primetime.core.build_once import build_once
-from primetime.core.download_errors import download_error
+from primetime.core.downloads.download_errors import download_error
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import cache
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 
 TAR = "jars.tar"
 _ARCHIVES = "*.[jw]ar"

@@ -17,10 +17,10 @@ from pathlib import Path
 from primetime.artifacts import jars, programs
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import REPO, program_beside
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.rolespec.settings import settings_classes
 
 FOLDER = "/opt/primetime/classes"

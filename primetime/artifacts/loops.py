@@ -12,12 +12,12 @@ from zipfile import ZipFile
 
 from primetime.core.architectures import AMD64, MACHINES
 from primetime.core.build_once import build_once
+from primetime.core.downloads.pip import run_pip
 from primetime.core.errors import PrimetimeError
 from primetime.core.native import loops
 from primetime.core.paths import REPO
-from primetime.core.pip import run_pip
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 
 LOCK = REPO / "requirements" / "compiler.lock"
 _COMPILE = ("clang", "-std=c23", "-O2", "-fPIC", "-ffreestanding", "-Wall", "-Wextra", "-Werror", "-c")

@@ -18,8 +18,8 @@ from urllib.request import getproxies
 from primetime.artifacts import programs
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
-from primetime.core.progress import Progress
-from primetime.core.tool_environment import JAVA_OPTIONS
+from primetime.core.messages.progress import Progress
+from primetime.core.processes.tool_environment import JAVA_OPTIONS
 
 _GLOBAL_SETTINGS = Path("/etc/maven/settings.xml")
 # Java's optimizing compiler would take half of the CPU time. But without it, decrypting the downloads takes as much.

@@ -21,12 +21,12 @@ from urllib.parse import unquote
 from primetime.core import files
 from primetime.core.build_once import build_once
 from primetime.core.distributions import DISTRIBUTIONS
-from primetime.core.download_errors import download_error
+from primetime.core.downloads.download_errors import download_error
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import cache, page
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.rolespec.settings import packages
 
 NGINX_MODULES = "root/usr/lib/nginx/modules"

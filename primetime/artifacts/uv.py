@@ -19,11 +19,11 @@ from pathlib import Path
 from zipfile import ZipFile
 
 from primetime.core.build_once import build_once
-from primetime.core.download_errors import download_error
+from primetime.core.downloads.download_errors import download_error
+from primetime.core.downloads.pip import run_pip
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
-from primetime.core.pip import run_pip
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 
 LOCK = REPO / "requirements" / "installer.lock"
 PYPI = "https://pypi.org/simple"

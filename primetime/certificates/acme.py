@@ -29,8 +29,8 @@ from primetime.certificates.dns import Records
 from primetime.certificates.pem import Bundle, read
 from primetime.core import error_text, files, tls
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import page
-from primetime.core.progress import Progress
 from primetime.core.waiting import attempts, pause, stretch
 
 TIMEOUT_S = 300

@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, pkcs7, pkcs12
 
 from primetime.certificates import pem
-from primetime.core import inputs
 from primetime.core.errors import UsageError
-from primetime.core.text_files import decoded
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 
 _OTHER_FORMAT = (ValueError, TypeError, UnsupportedAlgorithm)
 _SEQUENCE, _PKCS12_VERSION = b"\x30", b"\x02\x01\x03"  # in DER

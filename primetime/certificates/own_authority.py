@@ -25,8 +25,9 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from primetime.core import file_lock, files
+from primetime.core import files
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import home
 
 NETWORKS = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16")

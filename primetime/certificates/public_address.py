@@ -12,8 +12,8 @@ from primetime.certificates import pem
 from primetime.certificates.acme import Issuer
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import home
-from primetime.core.progress import Progress
 
 PORT = 80
 

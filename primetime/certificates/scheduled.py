@@ -17,9 +17,10 @@ from typing import Any
 from libcloud.common.types import LibcloudError
 
 from primetime.certificates import external_account, pem, renewal, serving
-from primetime.core import files, journal
+from primetime.core import files
 from primetime.core.errors import PrimetimeError
-from primetime.core.recurrence import stored_instants
+from primetime.core.messages import journal
+from primetime.core.shows.recurrence import stored_instants
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ssm_parameters import MAX_BYTES, ParametersDriver
 from primetime.drivers.aws.tags import OWNER, is_frozen

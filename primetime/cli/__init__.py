@@ -14,17 +14,19 @@ from typing import TYPE_CHECKING, NoReturn
 from primetime import drivers
 from primetime.cli import environment, failures
 from primetime.cli.parser import Main, in_order
-from primetime.core import confirmation, interrupts, notices, program
+from primetime.core import notices, program
 from primetime.core.errors import UsageError
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import is_empty_variable, require_named
 from primetime.core.paths import process_folder
-from primetime.core.project_file import VARIABLE as TOPOLOGY_VARIABLE
-from primetime.core.project_file import default_topology
-from primetime.core.refusals import is_empty_variable, require_named
-from primetime.core.run_log import RunLog
+from primetime.core.processes import interrupts
+from primetime.core.project_folder.project_file import VARIABLE as TOPOLOGY_VARIABLE
+from primetime.core.project_folder.project_file import default_topology
+from primetime.core.records.run_log import RunLog
 from primetime.core.terminal.console import Console
 from primetime.workflows.commands import COMMANDS, FOR_EMERGENCIES, NEEDS_HOSTS, POLICIES, READ, action_of
-from primetime.workflows.needed_hosts import knowledge_for
-from primetime.workflows.policy import Effect, Policy, Trace
+from primetime.workflows.guards.needed_hosts import knowledge_for
+from primetime.workflows.guards.policy import Effect, Policy, Trace
 
 if TYPE_CHECKING:
     from primetime.topology import Topology
@@ -76,7 +78,9 @@ def _preparing(words: list[str]) -> AbstractContextManager[None]:
     """A converge needs a second process, whose imports take longer than all of this one's."""
     if words[:1] != ["converge"] or {"-h", "--help"} & set(words):
         return nullcontext()
-    from primetime.core.converge_process import starting_early  # imported here because no other command needs it
+    from primetime.core.processes.converge_process import (
+        starting_early,  # imported here because no other command needs it
+    )
 
     return starting_early()
 
@@ -176,7 +180,7 @@ def _note_for_history(
     if _trace_of(arguments) is Trace.NONE:
         return
     from primetime.cli.history_entry import Recorder  # imported here to keep reading commands fast
-    from primetime.workflows.history_entry import is_command
+    from primetime.workflows.guards.history_entry import is_command
 
     is_command.set()
     cleanup.callback(is_command.clear)
@@ -214,7 +218,7 @@ def _name_other_clusters(arguments: argparse.Namespace, words: list[str], topolo
 def _object_to_default_topology(policy: Policy, arguments: argparse.Namespace, words: list[str]) -> None:
     """Refuse, ask or warn if a change would go to the default topology, because the variable is empty."""
     from primetime.topology import load  # imported here to keep `--help` fast
-    from primetime.workflows.changing import check_variable
+    from primetime.workflows.guards.changing import check_variable
 
     is_default = arguments.topology == default_topology() and not _names_topology(words)
     is_used = action_of(arguments) not in ("demo end", "demo extend")
@@ -255,7 +259,7 @@ def _require_hosts(arguments: argparse.Namespace) -> None:
     from primetime.topology import load  # imported here to keep `--help` fast
 
     if process_folder(_name_of(arguments.topology)).is_dir():  # so that no other topology is loaded twice
-        from primetime.workflows.changing import require_hosts
+        from primetime.workflows.guards.changing import require_hosts
 
         require_hosts(load(arguments.topology), action_of(arguments))
 

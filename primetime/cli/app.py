@@ -10,8 +10,8 @@ from typing import Any
 from primetime.cli import add_topology, journal
 from primetime.cli.host_options import add_during_show, add_hotfix, overrides_of
 from primetime.core import ssh
+from primetime.core.parsing.quantities import age
 from primetime.core.plurals import plural
-from primetime.core.quantities import age
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown

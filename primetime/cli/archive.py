@@ -3,23 +3,23 @@
 import argparse
 from contextlib import suppress
 
-from primetime.archive import logs, shows
-from primetime.archive.known_folders import remember_archive
-from primetime.archive.places import open_destination
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
-from primetime.core import outputs
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import outputs
 from primetime.core.plurals import plural
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console
-from primetime.core.verdict import Verdict
+from primetime.data.archive import logs, shows
+from primetime.data.archive.known_folders import remember_archive
+from primetime.data.archive.places import open_destination
 from primetime.inventory.live import live
-from primetime.shows.empty_show import warn_of_empty_show
+from primetime.shows.events.empty_show import warn_of_empty_show
 from primetime.topology import Topology, load
 from primetime.topology.flows import stream_of
 from primetime.topology.shows import series
-from primetime.workflows.archive import Backlog, archive_show, find_backlog, hadoop_of, judge_backlog, send_show
-from primetime.workflows.archive_logs import ArchivedLogs, archive_logs
+from primetime.workflows.data.archive import Backlog, archive_show, find_backlog, hadoop_of, judge_backlog, send_show
+from primetime.workflows.data.archive_logs import ArchivedLogs, archive_logs
 
 LOGS = "logs"  # in place of a show
 FOLDER_HINT = "check --from, which means a folder of this machine and not of the log store's host"

@@ -8,20 +8,21 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_dry_run
-from primetime.core import inputs, outputs
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import outputs
+from primetime.core.parsing import inputs
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
+from primetime.data.storage.warehouse import csv_output
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.shows import csv_files
 from primetime.shows.audience import friends
-from primetime.storage.warehouse import csv_output
+from primetime.shows.spreadsheets import csv_files
 from primetime.topology import Topology, load
 from primetime.topology.shows import series
-from primetime.workflows import audience
-from primetime.workflows.changing import changing
+from primetime.workflows.data import audience
+from primetime.workflows.guards.changing import changing
 
 if TYPE_CHECKING:
     import psycopg

@@ -3,16 +3,16 @@
 import argparse
 import time
 
-from primetime.backup import manifest, snapshot
-from primetime.backup.pruning import KEEP, KEEP_DAYS
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.cli.place_options import add_destination, place_of
+from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
-from primetime.core.quantities import count
 from primetime.core.terminal.console import Console, table
+from primetime.data.backup import manifest, snapshot
+from primetime.data.backup.pruning import KEEP, KEEP_DAYS
 from primetime.topology import load
-from primetime.workflows import backup
+from primetime.workflows.data import backup
 
 LOCKED = "needs the new key"
 LOCKED_HINT = "the key was replaced, and this machine lacks the new one: copy the key file from the one that has it"

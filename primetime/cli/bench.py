@@ -5,9 +5,9 @@ import runpy
 import sys
 
 from primetime.cli import checkout
-from primetime.core import process_tree
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
+from primetime.core.processes import process_tree
 from primetime.core.terminal.console import Console
 
 

@@ -15,12 +15,12 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.inventory import needed_collectors, phones
-from primetime.machines.maintenance import collector_certificates
+from primetime.maintenance import collector_certificates
 from primetime.providers.base import provider_for
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.shows.capacity_data import CHEAPEST_KEY, KEY_COSTS
-from primetime.workflows.certificate import renew, store
+from primetime.workflows.credentials.certificate import renew, store
 
 
 def add(parser: argparse.ArgumentParser) -> None:

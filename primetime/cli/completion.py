@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 import argcomplete
 
 from primetime.core import program
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.core.terminal.console import Console
 from primetime.rolespec.dependencies import label
 from primetime.topology import Topology, load, own_names

@@ -16,14 +16,15 @@ from primetime.cli.host_options import (
 )
 from primetime.cli.reports import print_changes
 from primetime.converge.engine import summary
-from primetime.core import confirmation, deletion
+from primetime.core import deletion
 from primetime.core.errors import UsageError
+from primetime.core.guards import confirmation
 from primetime.core.terminal.console import Console
 from primetime.inventory.selection import Selection
-from primetime.machines.maintenance.lost_data import hosts_without_copy
+from primetime.maintenance.lost_data import hosts_without_copy
 from primetime.providers.local import changes
 from primetime.topology import Topology, advice, idle_settings, load, unapplied_settings
-from primetime.workflows.converge import Converged, converge
+from primetime.workflows.lifecycle.converge import Converged, converge
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -11,22 +11,23 @@ from primetime.cli import add_provider, add_take_over, add_topology
 from primetime.cli.host_options import add_accept, add_allow_behind, add_dry_run, add_during_show, overrides_of
 from primetime.cli.parser import reading
 from primetime.cli.reports import print_changes, print_checks, print_endpoints, print_expiry
-from primetime.core import launcher, program
+from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages import launcher
+from primetime.core.parsing.quantities import count, span
 from primetime.core.plurals import plural
-from primetime.core.quantities import count, span
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.providers import provider_of
-from primetime.machines.local import expiry
-from primetime.rehearsal.seeding import seed_events
+from primetime.providers.local import expiry
 from primetime.rolespec.dependencies import WAY_TO_STORE
-from primetime.stage import background
+from primetime.shows.rehearsal.seeding import seed_events
+from primetime.shows.stage import background
 from primetime.topology import Topology, load, processes
-from primetime.workflows import changing
 from primetime.workflows.demo import local
 from primetime.workflows.demo.local import NEVER, DemoOptions
 from primetime.workflows.demo.results import Demo, SeededState
-from primetime.workflows.status import summary
+from primetime.workflows.diagnosis.status import summary
+from primetime.workflows.guards import changing
 
 if TYPE_CHECKING:
     from primetime.workflows.demo.on_ec2 import CloudDemo

@@ -5,8 +5,8 @@ from collections.abc import Callable, Sequence
 
 from primetime.cli import add_topology
 from primetime.core.plurals import plural
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console, table
-from primetime.core.verdict import Verdict
 from primetime.providers import doctor
 from primetime.providers.base import provider_for
 from primetime.topology import load

@@ -8,13 +8,13 @@ from primetime.cli.host_options import add_accept, add_dry_run, add_during_show,
 from primetime.cli.reports import print_expiry, print_result
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console
-from primetime.core.verdict import Verdict
 from primetime.providers.base import DownOptions
 from primetime.topology import Topology
-from primetime.workflows import stopping
-from primetime.workflows.cluster_lookup import find_by_name
-from primetime.workflows.down import down, plan_down, remove_nodes
+from primetime.workflows.lifecycle import stopping
+from primetime.workflows.lifecycle.cluster_lookup import find_by_name
+from primetime.workflows.lifecycle.down import down, plan_down, remove_nodes
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -7,20 +7,21 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from primetime.cli import add_topology
-from primetime.core import outputs, program
+from primetime.core import program
 from primetime.core.errors import Problem, UsageError, joined, prefixed
 from primetime.core.files import source_files
-from primetime.core.masking import masked
+from primetime.core.filesystem import outputs
+from primetime.core.messages.masking import masked
 from primetime.core.plurals import plural
-from primetime.core.steps import ERROR, FAILED, OK, proof
+from primetime.core.records.steps import ERROR, FAILED, OK, proof
 from primetime.core.terminal.console import Console, table
-from primetime.drills import cluster, feature, preconditions, runner, sentences
-from primetime.drills.changes import drilling
-from primetime.drills.feature import Scenario
-from primetime.drills.runner import Result
-from primetime.drills.steps import DEFINITIONS, Kind
 from primetime.inventory.records import guard_record
 from primetime.project.drill_reports import HEAD, as_junit, as_markdown, rows_of, steps_of, summary
+from primetime.shows.drills import cluster, feature, preconditions, runner, sentences
+from primetime.shows.drills.changes import drilling
+from primetime.shows.drills.feature import Scenario
+from primetime.shows.drills.runner import Result
+from primetime.shows.drills.steps import DEFINITIONS, Kind
 from primetime.topology import load
 from primetime.topology.shows.series import rehearsal_show
 

@@ -7,7 +7,7 @@ import os
 import resource
 import sys
 
-from primetime.core import outputs
+from primetime.core.filesystem import outputs
 
 SYSTEM_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 LOCALE = "C.UTF-8"

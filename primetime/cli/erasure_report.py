@@ -2,7 +2,7 @@
 
 from primetime.core.terminal.console import Console
 from primetime.topology import Topology
-from primetime.workflows.erasure import Outcome
+from primetime.workflows.data.erasure import Outcome
 
 
 def print_outcome(topology: Topology, outcome: Outcome, success: str, console: Console) -> None:

@@ -7,17 +7,18 @@ from functools import partial
 
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
-from primetime.core import notices, outputs
+from primetime.core import notices
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, position
+from primetime.core.filesystem import outputs
+from primetime.core.parsing.quantities import count, position
 from primetime.core.terminal.console import Console
+from primetime.data.storage.tables.events import event_lines, receipts, viewer_events
+from primetime.data.storage.warehouse import csv_output
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.providers import unconverged
-from primetime.shows import event_table
-from primetime.shows.empty_show import warn_of_empty_show
-from primetime.storage.tables.events import event_lines, receipts, viewer_events
-from primetime.storage.warehouse import csv_output
+from primetime.shows.events import event_table
+from primetime.shows.events.empty_show import warn_of_empty_show
 from primetime.topology import Topology, load
 from primetime.topology.shows import series
 
@@ -87,7 +88,7 @@ def _check_options(arguments: argparse.Namespace) -> None:
 
 
 def _print_votes(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows.polls import PollControl  # imported late: it loads the ledger
+    from primetime.shows.polls.actions.orders import PollControl  # imported late: it loads the ledger
 
     control = PollControl(partial(live, topology), arguments.show, arguments.poll, number=arguments.round)
     with control.table(exact=arguments.exact) as table:
@@ -117,7 +118,7 @@ def _print_viewer(topology: Topology, arguments: argparse.Namespace, console: Co
 
 
 def _follow(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows.follow_events import follow  # imported late: it loads the ledger
+    from primetime.workflows.data.follow_events import follow  # imported late: it loads the ledger
 
     if console.as_json:
         raise UsageError("--follow already prints JSON lines", hint="leave out --json")

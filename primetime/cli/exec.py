@@ -12,12 +12,12 @@ from primetime.cli import add_topology
 from primetime.cli.host_options import add_selection, selection_of
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
+from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
-from primetime.core.quantities import count
 from primetime.core.terminal.console import Console
 from primetime.inventory.selection import Selection
 from primetime.topology import Topology, load
-from primetime.workflows.remote_command import Outcome, run_on_hosts
+from primetime.workflows.hosts.remote_command import Outcome, run_on_hosts
 
 PARALLEL = 32
 NOT_FOUND = 127  # the shell's exit code

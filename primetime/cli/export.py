@@ -8,10 +8,10 @@ from dataclasses import asdict
 import yaml
 
 from primetime.cli import add_topology
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
-from primetime.workflows import export, host_access, host_settings
+from primetime.workflows.hosts import export, host_access, host_settings
 
 LOAD = {"tsung": "tsung", "jmeter": "Apache JMeter", "wrk": "wrk", "k6": "k6"}
 

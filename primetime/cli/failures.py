@@ -6,11 +6,12 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from primetime.core import disk_space, error_text
+from primetime.core import error_text
 from primetime.core.errors import Interrupted, PrimetimeError, UsageError
-from primetime.core.masking import masked
-from primetime.core.refusals import Refusal
-from primetime.core.run_log import RunLog
+from primetime.core.filesystem import disk_space
+from primetime.core.guards.refusals import Refusal
+from primetime.core.messages.masking import masked
+from primetime.core.records.run_log import RunLog
 from primetime.core.terminal.console import Console
 from primetime.workflows.commands import COMMANDS
 

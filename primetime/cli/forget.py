@@ -9,12 +9,12 @@ from primetime.cli.erasure_report import outcome_as_json, print_outcome
 from primetime.cli.host_options import add_dry_run
 from primetime.core import notices
 from primetime.core.errors import UsageError
+from primetime.core.parsing.text_files import decoded, read_content
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.core.terminal.visible import visible
-from primetime.core.text_files import decoded, read_content
 from primetime.topology import load
-from primetime.workflows.forget import forget, require_names
+from primetime.workflows.data.forget import forget, require_names
 
 # Spaces and direction marks that come with a name when it is copied. Inside a name they may be meant.
 _INVISIBLE = r"[\s\u200b\u200e\u200f\u202a-\u202e\u2060\u2066-\u2069]+"

@@ -11,15 +11,17 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from primetime.core import confirmation, interrupts, notices, program
+from primetime.core import notices, program
 from primetime.core.errors import PrimetimeError
-from primetime.core.project_file import VARIABLE as TOPOLOGY_VARIABLE
-from primetime.core.refusals import require_named
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import require_named
+from primetime.core.processes import interrupts
+from primetime.core.project_folder.project_file import VARIABLE as TOPOLOGY_VARIABLE
 from primetime.core.terminal.console import Console
 from primetime.topology import load
-from primetime.workflows import vagrant
 from primetime.workflows.commands import VAGRANT_POLICIES
-from primetime.workflows.vagrant import VagrantCommand
+from primetime.workflows.lifecycle import vagrant
+from primetime.workflows.lifecycle.vagrant import VagrantCommand
 
 _WITH_TARGETS = {"status", "ssh", "ssh-config", "provision", *(name.partition(" ")[2] for name in VAGRANT_POLICIES)}
 

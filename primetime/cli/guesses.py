@@ -5,9 +5,9 @@ import shlex
 from collections.abc import Collection, Mapping, Sequence
 from itertools import pairwise
 
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import page, project, role_files
-from primetime.core.suggestions import suggestion
-from primetime.workflows.policy import Command
+from primetime.workflows.guards.policy import Command
 
 TASKS_PAGE = "run/everyday.md"
 _DOWN = "down, which deletes the cluster and its data"

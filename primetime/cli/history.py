@@ -4,17 +4,17 @@ import argparse
 import re
 from dataclasses import asdict
 
-from primetime.backup import history as in_backups
-from primetime.backup import snapshot
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.cli.place_options import add_destination, place_of
-from primetime.core.git_checkout import SHOWN_DIGITS
-from primetime.core.history import Entry
+from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
-from primetime.core.quantities import count
+from primetime.core.project_folder.git_checkout import SHOWN_DIGITS
+from primetime.core.records.history import Entry
 from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import Safe
+from primetime.data.backup import history as in_backups
+from primetime.data.backup import snapshot
 from primetime.inventory import backup_places
 from primetime.inventory.records import history
 from primetime.topology import Topology, load

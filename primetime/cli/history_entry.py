@@ -11,7 +11,7 @@ from primetime.topology import Topology, as_running, load, name_in, path_of
 from primetime.topology.handover import pinned
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.shows import series
-from primetime.workflows.history_entry import PendingEntry
+from primetime.workflows.guards.history_entry import PendingEntry
 
 HIDDEN = "..."
 _OPTION = re.compile(r"--[a-z][a-z-]*|-[a-zA-Z]|-[qv]+|-auto-approve")

@@ -4,9 +4,9 @@ import argparse
 import re
 
 from primetime.core import notices
-from primetime.core.confirmation import ACCEPT, Answer
+from primetime.core.guards.confirmation import ACCEPT, Answer
 from primetime.inventory.selection import Selection
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.policy import Overrides
 
 
 def add_selection(parser: argparse.ArgumentParser, role_help: str = "only hosts with these roles") -> None:

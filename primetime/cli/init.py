@@ -6,11 +6,12 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from primetime.core import outputs, program
+from primetime.core import program
 from primetime.core.distributions import NEWEST
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import outputs
 from primetime.core.paths import PROJECT_FILE, page, project
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.core.terminal import prompts
 from primetime.core.terminal.console import Console
 from primetime.project.scaffolds import editor_schema, new_project, own_role, pipelines

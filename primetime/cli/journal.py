@@ -13,7 +13,7 @@ from primetime.logs.line import Line
 from primetime.logs.names import sort_names
 from primetime.logs.query import Query, parse_time, severity
 from primetime.topology import Topology, load
-from primetime.workflows.logs import read_logs
+from primetime.workflows.hosts.logs import read_logs
 
 
 def add_options(parser: argparse.ArgumentParser, *, units: bool = True) -> None:

@@ -7,16 +7,16 @@ from primetime.cli.host_options import add_dry_run
 from primetime.cli.parser import reading
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
-from primetime.core.quantities import count
 from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import visible
-from primetime.ledger import dead_letters, report
-from primetime.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.shows.ledger import dead_letters, report
 from primetime.topology import Topology, load
 from primetime.topology.shows import series
-from primetime.workflows import ledger
-from primetime.workflows.ledger import RUNS
+from primetime.workflows.data import ledger
+from primetime.workflows.data.ledger import RUNS
 
 NAMED = 20
 

@@ -7,13 +7,13 @@ from primetime.cli import add_topology
 from primetime.cli.host_options import add_during_show, overrides_of
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
-from primetime.core.quantities import span
+from primetime.core.parsing.quantities import span
 from primetime.core.terminal.console import Console
 from primetime.inventory.records import maintenance
 from primetime.inventory.records.maintenance import Window
 from primetime.topology import Topology, load
-from primetime.workflows import maintain
 from primetime.workflows.guards.air import shows_within
+from primetime.workflows.hosts import maintain
 
 MAX_HOURS = 720
 

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from primetime.core.errors import UsageError
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import page, search_path
-from primetime.core.suggestions import suggestion
 from primetime.core.terminal.console import Console
 from primetime.core.terminal.visible import visible
 

@@ -7,10 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, cast
 
-from primetime.core import notices, outputs
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.markdown import code_block
-from primetime.core.masking import masked
+from primetime.core.filesystem import outputs
+from primetime.core.messages.markdown import code_block
+from primetime.core.messages.masking import masked
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 

@@ -9,7 +9,7 @@ from primetime.providers.base import Created, UpOptions, provider_for
 from primetime.topology import Topology, advice
 
 if TYPE_CHECKING:
-    from primetime.workflows.converge import Converged
+    from primetime.workflows.lifecycle.converge import Converged
 
 
 def after_up(topology: Topology, options: UpOptions, created: Created) -> str:
@@ -56,7 +56,7 @@ def after_verify(topology: Topology, *, has_passed: bool, has_unconverged_hosts:
 
 
 def _awaits_rehearsal(topology: Topology) -> bool:
-    from primetime.rehearsal.record import last_certificate  # imported late: an unchanged converge must be quick
+    from primetime.shows.rehearsal.record import last_certificate  # imported late: an unchanged converge must be quick
 
     has_whole_path = all(map(topology.in_group, ("collector", "shipper", "hbase_thrift")))
     return has_whole_path and not advice.on_air_options(topology) and last_certificate(topology) is None

@@ -3,11 +3,11 @@
 import argparse
 
 from primetime.cli import add_topology
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console, table
-from primetime.core.verdict import Verdict
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.live import live
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.topology import load
 
 

@@ -7,12 +7,12 @@ from functools import partial
 from primetime.cli import add_topology
 from primetime.core import notices, ssh
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.own_port import LOOPBACK, OwnPort
+from primetime.core.hosts.own_port import LOOPBACK, OwnPort
 from primetime.core.terminal.console import Console
 from primetime.inventory.clients.answering import using
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown, Inventory
-from primetime.machines.maintenance.handover import is_active_master
+from primetime.maintenance.handover import is_active_master
 from primetime.rolespec.dependencies import label
 from primetime.topology import NodeSpec, load
 

@@ -7,14 +7,14 @@ from pathlib import Path
 
 from primetime.cli import habits
 from primetime.core import notices, program
-from primetime.core.confirmation import ACCEPT
 from primetime.core.errors import UsageError
+from primetime.core.guards.confirmation import ACCEPT
 from primetime.core.paths import REPO, project
 from primetime.inventory.providers import remembered
 from primetime.providers.local import ownership
 from primetime.topology import Topology, path_of
 from primetime.topology.abilities import Ability
-from primetime.workflows.policy import Effect, Policy
+from primetime.workflows.guards.policy import Effect, Policy
 
 _NEED_NO_CLUSTER = ("demo", "doctor", "validate", "show capacity")
 # A project has chosen its default, so these are the usual commands before its first hosts.

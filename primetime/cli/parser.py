@@ -19,7 +19,7 @@ from primetime.core import program, version
 from primetime.core.errors import UsageError, prefixed
 from primetime.core.paths import INSTALLED, page
 from primetime.core.terminal.colours import painted
-from primetime.workflows.policy import Command
+from primetime.workflows.guards.policy import Command
 
 ABOUT = "Provision, scale and verify a cluster for bursts of second-screen updates."
 FIRST_COMMANDS = ("demo", "init", "doctor", "check", "plan", "up", "converge", "verify", "status", "down")

@@ -8,9 +8,9 @@ from primetime.cli.host_options import add_accept, add_selection, overrides_of, 
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
-from primetime.machines.maintenance.updates import Scope
+from primetime.maintenance.updates import Scope
 from primetime.topology import load
-from primetime.workflows.patch import install, preview
+from primetime.workflows.hosts.patch import install, preview
 
 
 def add(parser: argparse.ArgumentParser) -> None:

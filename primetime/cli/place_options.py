@@ -2,8 +2,8 @@
 
 import argparse
 
-from primetime.archive.places import absolute
 from primetime.core.errors import UsageError
+from primetime.data.archive.places import absolute
 from primetime.inventory import backup_places
 from primetime.topology import Topology
 

@@ -29,7 +29,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.cli.reports import print_plan
     from primetime.providers.base import PlanOptions
     from primetime.topology import load
-    from primetime.workflows.plan import plan
+    from primetime.workflows.lifecycle.plan import plan
 
     if arguments.against:
         return plan_against.run(arguments, console)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from primetime.core.errors import UsageError
-from primetime.core.masking import masked_data
+from primetime.core.messages.masking import masked_data
 from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
 from primetime.topology.parsing import inheritance, yaml_source

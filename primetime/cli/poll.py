@@ -6,8 +6,9 @@ from pathlib import Path
 
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
-from primetime.core import quantities, urgency
 from primetime.core.errors import UsageError
+from primetime.core.hosts import urgency
+from primetime.core.parsing import quantities
 from primetime.core.terminal.console import Console
 from primetime.inventory import early_logins
 

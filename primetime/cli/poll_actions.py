@@ -9,22 +9,22 @@ from itertools import chain
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
+from primetime.data.storage.polls.records import Poll
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import extensions
 from primetime.providers.base import provider_for
+from primetime.shows.polls.actions import orders, poll_list, poll_target, poll_tokens
 from primetime.shows.polls.doubts import describe_clock
 from primetime.shows.polls.lifecycle import describe
 from primetime.shows.polls.questions import faulty_warning, unverified_warning
 from primetime.shows.polls.results import REHEARSAL, Standing, times_as_json
 from primetime.shows.polls.stores import HBASE
 from primetime.shows.polls.times import format_shift, format_time, occasion, zone_of
-from primetime.shows.vote_results import spec_of
-from primetime.storage.polls.records import Poll
+from primetime.shows.polls.vote_results import spec_of
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.shows import series
-from primetime.workflows import poll_list, poll_target, poll_tokens, polls
 
 
 def run_action(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
@@ -38,13 +38,13 @@ def run_action(topology: Topology, arguments: argparse.Namespace, console: Conso
     current = partial(live, topology)
     show = poll_target.resolve_show(topology, current, arguments.show, arguments.poll, arguments.action)
     if arguments.action == "result":
-        control = polls.PollControl(current, show, arguments.poll, number=arguments.round)
+        control = orders.PollControl(current, show, arguments.poll, number=arguments.round)
         wait_s = arguments.timeout or (math.inf if arguments.wait else 0)
         print_result = partial(_print_result, topology, control, arguments, console)
         standing = control.result(wait_s, console.progress, print_result, as_counted=arguments.as_counted)
         return standing.verdict.exit_code()
     answers = {"yes": arguments.yes, "keep_votes": arguments.keep_votes, "drop_votes": arguments.drop_votes}
-    control = polls.PollControl(current, show, arguments.poll, number=arguments.round, **answers)
+    control = orders.PollControl(current, show, arguments.poll, number=arguments.round, **answers)
     announce = partial(_print_order, topology, control, arguments, console)
     if arguments.action == "open":
         rehearsal = arguments.rehearsal or None
@@ -67,7 +67,7 @@ def _prepare(topology: Topology, action: str) -> None:
 
 
 def _print_order(
-    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, poll: Poll
+    topology: Topology, control: orders.PollControl, arguments: argparse.Namespace, console: Console, poll: Poll
 ) -> None:
     console.history_note = _period(poll, control.zone)
     console.print(_period(poll, control.zone))
@@ -118,7 +118,7 @@ def _likely_show(topology: Topology) -> str:
 
 
 def _print_result(
-    topology: Topology, control: polls.PollControl, arguments: argparse.Namespace, console: Console, standing: Standing
+    topology: Topology, control: orders.PollControl, arguments: argparse.Namespace, console: Console, standing: Standing
 ) -> None:
     _print_votes(standing, control.zone, console)
     page = None

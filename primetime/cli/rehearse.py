@@ -5,15 +5,15 @@ import argparse
 from primetime.cli import add_topology
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, seconds
+from primetime.core.parsing.quantities import count, seconds
 from primetime.core.terminal.console import Console
 from primetime.providers.base import provider_for
-from primetime.rehearsal.plan import AUTO_CONNECTIONS, Plan
-from primetime.rehearsal.record import runs
-from primetime.rehearsal.tokens import default_batch
+from primetime.shows.rehearsal.plan import AUTO_CONNECTIONS, Plan
+from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.tokens import default_batch
 from primetime.topology import load
 from primetime.topology.shows import series
-from primetime.workflows.rehearse import PAGE, recertify, rehearse
+from primetime.workflows.shows.rehearse import PAGE, recertify, rehearse
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from primetime.core import outputs
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import outputs
 
 
 def report_file(option: str, given: str | None) -> Path | None:

@@ -7,12 +7,12 @@ from dataclasses import replace
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from primetime.core import disk_space
+from primetime.core.filesystem import disk_space
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.service_health import RUNNING
-from primetime.machines.local import expiry
 from primetime.providers.base import Plan, Result
+from primetime.providers.local import expiry
 from primetime.rolespec.dependencies import label, role
 from primetime.topology import NodeSpec, Topology
 from primetime.topology.abilities import Ability

@@ -9,7 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.topology import load
-from primetime.workflows import restore
+from primetime.workflows.data import restore
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -10,8 +10,8 @@ from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.providers.base import provider_for
 from primetime.topology import Topology, load
-from primetime.workflows.changing import to_apply
-from primetime.workflows.roll import preview, roll
+from primetime.workflows.guards.changing import to_apply
+from primetime.workflows.hosts.roll import preview, roll
 
 
 def add(parser: argparse.ArgumentParser) -> None:
@@ -80,7 +80,7 @@ def _preview(topology: Topology, arguments: argparse.Namespace, console: Console
 def _replace(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
     """Replace hosts of groups that scale, using the present launch templates."""
     from primetime.providers.ec2.provider import Ec2Provider  # imported late: other topologies need nothing of AWS
-    from primetime.workflows.scaling_groups import preview_replacement, replace_members
+    from primetime.workflows.ec2.scaling_groups import preview_replacement, replace_members
 
     provider = Ec2Provider(topology)
     if arguments.dry:

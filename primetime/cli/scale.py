@@ -5,13 +5,13 @@ import argparse
 from primetime.cli import add_topology
 from primetime.cli.host_options import overrides_of
 from primetime.cli.parser import reading
+from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
-from primetime.core.quantities import count
 from primetime.core.terminal.console import Console
 from primetime.providers.ec2.provider import Ec2Provider
 from primetime.topology import load
 from primetime.topology.abilities import Ability
-from primetime.workflows.scaling_groups import scale
+from primetime.workflows.ec2.scaling_groups import scale
 
 
 def add(parser: argparse.ArgumentParser) -> None:

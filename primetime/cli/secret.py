@@ -8,19 +8,19 @@ from typing import Any
 
 from primetime.cli import add_topology
 from primetime.cli.host_options import add_during_show, overrides_of
-from primetime.core import inputs
 from primetime.core.errors import UsageError
+from primetime.core.parsing import inputs
+from primetime.core.parsing.quantities import age
+from primetime.core.parsing.text_files import decoded
 from primetime.core.paths import page
 from primetime.core.plurals import plural
-from primetime.core.quantities import age
 from primetime.core.terminal import prompts
 from primetime.core.terminal.console import Console, table
-from primetime.core.text_files import decoded
 from primetime.providers.base import provider_for
 from primetime.topology import Topology, load
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows import kept_outside
-from primetime.workflows.secrets import accept, list_secrets, put_back, rotate, set_kept, set_secret
+from primetime.workflows.credentials.secrets import accept, list_secrets, put_back, rotate, set_kept, set_secret
+from primetime.workflows.data import kept_outside
 
 
 def add(parser: argparse.ArgumentParser) -> None:

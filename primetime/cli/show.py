@@ -9,7 +9,7 @@ from primetime.cli import add_topology
 from primetime.cli.host_options import add_accept, add_dry_run, add_during_show, add_hotfix, overrides_of
 from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, seconds, span
+from primetime.core.parsing.quantities import count, seconds, span
 from primetime.core.terminal.console import Console, table
 from primetime.topology import Topology, load
 from primetime.topology.shows import needed_hosts, web_hosts
@@ -180,7 +180,7 @@ def _ready(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _extend(arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows.show_extend import extend  # imported here for a quick start of the other actions
+    from primetime.workflows.shows.show_extend import extend  # imported here for a quick start of the other actions
 
     topology = load(arguments.topology)
     extension = extend(topology, arguments.show, arguments.seconds, overrides_of(arguments))
@@ -197,7 +197,7 @@ def _extend(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _freeze(arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows import show_calendar  # imported here for a quick start of the other actions
+    from primetime.workflows.shows import show_calendar  # imported here for a quick start of the other actions
 
     topology = load(arguments.topology)
     changed = show_calendar.freeze(topology, not arguments.end)
@@ -211,7 +211,7 @@ def _freeze(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _calendar(arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows import show_calendar  # imported here for a quick start of the other actions
+    from primetime.workflows.shows import show_calendar  # imported here for a quick start of the other actions
 
     topology = load(arguments.topology)
     since = arguments.since or datetime.now(UTC)
@@ -245,7 +245,7 @@ def _describe_empty_period(since: datetime, until: datetime) -> str:
 
 def _launch_times(topology: Topology, console: Console) -> dict[str, Any]:
     from primetime.providers.ec2.scaling import launch_times
-    from primetime.workflows import show_calendar
+    from primetime.workflows.shows import show_calendar
 
     launches = show_calendar.recent_launches(topology)
     short = launches.too_short(topology.timed)
@@ -287,7 +287,7 @@ def _day(text: str) -> datetime:
 
 def _report(arguments: argparse.Namespace, console: Console) -> int:
     from primetime.shows.report.page import verdict
-    from primetime.workflows.show_report import write_report
+    from primetime.workflows.shows.show_report import write_report
 
     topology = load(arguments.topology)
     show = arguments.show

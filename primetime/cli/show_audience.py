@@ -4,18 +4,18 @@ import argparse
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
+from primetime.core.parsing import inputs
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.live import live
-from primetime.shows import csv_files
 from primetime.shows.audience import rundown
+from primetime.shows.spreadsheets import csv_files
 from primetime.topology import Topology, load
 from primetime.topology.shows import series
-from primetime.workflows import audience
+from primetime.workflows.data import audience
 
 if TYPE_CHECKING:
     import psycopg

@@ -15,8 +15,8 @@ from primetime.topology.shows.capacity import Capacity, Load, capacity, collecto
 from primetime.topology.shows.capacity_data import CHEAPEST_KEY, KEY_COSTS, handshake_rate
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.sizing import Sizing, needed_memory_mb
-from primetime.workflows import show_capacity
-from primetime.workflows.show_capacity import with_values
+from primetime.workflows.shows import show_capacity
+from primetime.workflows.shows.show_capacity import with_values
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:

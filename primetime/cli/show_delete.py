@@ -9,11 +9,11 @@ from primetime.cli.host_options import overrides_of
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
-from primetime.shows.delete import ShowData
-from primetime.shows.empty_show import warn_of_empty_show
-from primetime.shows.retention import Past
+from primetime.shows.erasure.delete import ShowData
+from primetime.shows.erasure.retention import Past
+from primetime.shows.events.empty_show import warn_of_empty_show
 from primetime.topology import load
-from primetime.workflows.delete_shows import delete_shows
+from primetime.workflows.data.delete_shows import delete_shows
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:

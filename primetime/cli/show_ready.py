@@ -8,7 +8,7 @@ from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import Safe
 from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, TITLES, Line
 from primetime.topology import load
-from primetime.workflows.show_ready import check_readiness
+from primetime.workflows.shows.show_ready import check_readiness
 
 
 def run(arguments: argparse.Namespace, console: Console) -> int:

@@ -13,8 +13,8 @@ from primetime.core.event import MAX_POS_MS, SHOW
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
 from primetime.shows.signal.code import DEPTH, MIN_RATE
-from primetime.workflows import show_signal
-from primetime.workflows.show_signal import clock
+from primetime.workflows.shows import show_signal
+from primetime.workflows.shows.show_signal import clock
 
 MIN_DEPTH, MAX_DEPTH = 0.05, 0.5
 MAX_RATE, MAX_CHANNELS = 192_000, 64

@@ -8,8 +8,8 @@ from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
 from primetime.topology import Topology, load
-from primetime.workflows import snapshot
-from primetime.workflows.changing import changing, preview
+from primetime.workflows.data import snapshot
+from primetime.workflows.guards.changing import changing, preview
 
 
 def add(parser: argparse.ArgumentParser) -> None:

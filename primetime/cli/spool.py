@@ -9,7 +9,7 @@ from primetime.core.terminal.console import Console
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.scaling import orphaned_spools
 from primetime.topology import load
-from primetime.workflows.changing import changing, preview
+from primetime.workflows.guards.changing import changing, preview
 
 
 def add(parser: argparse.ArgumentParser) -> None:

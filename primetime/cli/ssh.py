@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from primetime.core import ssh
 from primetime.core.errors import UsageError
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.core.terminal.console import Console
 from primetime.inventory import early_logins
 

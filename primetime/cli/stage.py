@@ -8,11 +8,11 @@ from primetime.cli.parser import reading
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
 from primetime.core.terminal.visible import is_line_of_text
-from primetime.stage import background
-from primetime.stage.background import PORT
-from primetime.stage.desk.session import PORT as DESK_PORT
-from primetime.stage.server import EVERY_ADDRESS
-from primetime.stage.session import StageOptions, serve
+from primetime.shows.stage import background
+from primetime.shows.stage.background import PORT
+from primetime.shows.stage.desk.session import PORT as DESK_PORT
+from primetime.shows.stage.server import EVERY_ADDRESS
+from primetime.shows.stage.session import StageOptions, serve
 from primetime.topology import load
 
 MAX_NAME = 40

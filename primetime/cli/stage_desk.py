@@ -9,8 +9,8 @@ from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.records import extensions
 from primetime.shows.polls.times import zone_of
-from primetime.stage.desk import links, session
-from primetime.stage.desk.links import Link
+from primetime.shows.stage.desk import links, session
+from primetime.shows.stage.desk.links import Link
 from primetime.topology import Topology
 
 

@@ -7,9 +7,11 @@ from contextlib import suppress
 from datetime import datetime
 
 from primetime.cli.reports import print_endpoints, print_expiry, print_hosts, print_result
-from primetime.core import run_log, ssh, urgency
+from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.hosts import urgency
 from primetime.core.paths import page
+from primetime.core.records import run_log
 from primetime.core.terminal.console import Console, table
 from primetime.core.vote_verdicts import ACCEPTED, IDLE, NO, YES
 from primetime.inventory.locator import locator_of
@@ -17,11 +19,11 @@ from primetime.inventory.records import maintenance
 from primetime.inventory.service_health import Health
 from primetime.logs import backlog
 from primetime.providers.base import Status
-from primetime.shows import shipper_errors, vote_flow
+from primetime.shows.flow import shipper_errors, vote_flow
 from primetime.topology import Topology, load, name_in
-from primetime.workflows import status_problems, trial_vote
 from primetime.workflows.control import session_state
-from primetime.workflows.status import Overview, setup_log, status
+from primetime.workflows.diagnosis import status_problems, trial_vote
+from primetime.workflows.diagnosis.status import Overview, setup_log, status
 
 COLOURS = {YES: "green", IDLE: "", NO: "red"}  # other states are yellow
 MAX_PRINTED_RUNS = 20  # --json has all

@@ -3,10 +3,10 @@
 import argparse
 import re
 
-from primetime.core import file_lock
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import file_lock
+from primetime.core.records.verdict import Outcome, Verdict
 from primetime.core.terminal.console import Console, table
-from primetime.core.verdict import Outcome, Verdict
 
 OPTIONS = ("controllers", "name", "full", "clean", "yes")
 _OF_THE_SUITE = ("shard", "group", "lint", "junit", "list_groups", "pytest")

@@ -10,8 +10,8 @@ from primetime.core.terminal.console import Console
 from primetime.inventory.providers import choose
 from primetime.providers.base import PlanOptions, UpOptions
 from primetime.topology import load
-from primetime.workflows.plan import plan
-from primetime.workflows.up import up
+from primetime.workflows.lifecycle.plan import plan
+from primetime.workflows.lifecycle.up import up
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -7,11 +7,12 @@ from pathlib import Path
 
 from primetime.cli.parser import reading
 from primetime.cli.report_file import junit_file, report_file
-from primetime.core import outputs, program
+from primetime.core import program
 from primetime.core.errors import UsageError
-from primetime.core.project_file import default_topology
-from primetime.core.quantities import seconds
-from primetime.core.steps import ERROR, FAILED, OK, proof
+from primetime.core.filesystem import outputs
+from primetime.core.parsing.quantities import seconds
+from primetime.core.project_folder.project_file import default_topology
+from primetime.core.records.steps import ERROR, FAILED, OK, proof
 from primetime.core.terminal.console import Console, table
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.project.role_matrix import junit, validation

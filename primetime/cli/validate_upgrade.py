@@ -4,11 +4,12 @@ import argparse
 from dataclasses import fields, replace
 from pathlib import Path
 
-from primetime.core import outputs, program
+from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked
+from primetime.core.filesystem import outputs
+from primetime.core.messages.masking import masked
 from primetime.core.paths import PROJECT_FILE, REPO, project, project_of, using_project
-from primetime.core.steps import ERROR, FAILED, Step
+from primetime.core.records.steps import ERROR, FAILED, Step
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn import leftovers
 from primetime.project.git_history import Base, merge_base

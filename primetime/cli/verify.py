@@ -8,9 +8,9 @@ from primetime.cli import add_topology, next_steps
 from primetime.cli.host_options import add_selection, selection_of
 from primetime.cli.report_file import junit_file
 from primetime.cli.reports import print_checks
-from primetime.core import outputs
 from primetime.core.errors import UsageError
-from primetime.core.masking import masked
+from primetime.core.filesystem import outputs
+from primetime.core.messages.masking import masked
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
 from primetime.inventory.selection import Selection
@@ -20,7 +20,7 @@ from primetime.providers.local import changes
 from primetime.topology import Topology, load
 from primetime.verify import Finding, VerifyReport
 from primetime.verify.drift import exceptions_file, notes
-from primetime.workflows.verify import find_drift, verify
+from primetime.workflows.lifecycle.verify import find_drift, verify
 
 
 def add(parser: argparse.ArgumentParser) -> None:

@@ -9,23 +9,24 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from primetime.cli import add_topology
-from primetime.core import outputs, program
+from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.event import SHOW
+from primetime.core.filesystem import outputs
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
+from primetime.data.storage.warehouse import csv_output
 from primetime.inventory.clients.answering import using
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.shows.empty_show import warn_of_empty_show
-from primetime.storage.warehouse import csv_output
+from primetime.shows.events.empty_show import warn_of_empty_show
 from primetime.topology import load
 from primetime.topology.shows import series
-from primetime.workflows import warehouse
+from primetime.workflows.data import warehouse
 
 if TYPE_CHECKING:
-    from primetime.ledger.warehouse.check import Comparison
+    from primetime.shows.ledger.warehouse.check import Comparison
 
 EXACT = "write CSV for programs: put no apostrophe before text that spreadsheets take for a formula"
 
@@ -125,7 +126,7 @@ def plain(value: Any) -> Any:
 
 
 def print_status(inventory: Inventory, console: Console) -> int:
-    from primetime.ledger.warehouse.status import status
+    from primetime.shows.ledger.warehouse.status import status
 
     inventory = using(inventory, "shipper", "warehouse")
     with warehouse_of(inventory) as postgres:

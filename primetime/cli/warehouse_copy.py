@@ -7,21 +7,22 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from primetime.archive.databases import address as databases
-from primetime.archive.databases.address import Address
-from primetime.archive.databases.mysql import CLIENTS
-from primetime.archive.databases.table import DEFAULT, names
-from primetime.core import inputs, program
+from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.event import SHOW
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 from primetime.core.plurals import plural
 from primetime.core.terminal import prompts
 from primetime.core.terminal.console import Console
-from primetime.core.text_files import decoded
+from primetime.data.archive.databases import address as databases
+from primetime.data.archive.databases.address import Address
+from primetime.data.archive.databases.mysql import CLIENTS
+from primetime.data.archive.databases.table import DEFAULT, names
 from primetime.inventory.clients.warehouse import audience_command
 from primetime.inventory.model import Inventory
 from primetime.providers.doctor import prerequisites
-from primetime.workflows.warehouse_files import EVENTS, copy_show
+from primetime.workflows.data.warehouse_files import EVENTS, copy_show
 
 
 def check_arguments(arguments: argparse.Namespace) -> None:

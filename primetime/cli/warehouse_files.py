@@ -4,15 +4,15 @@ import argparse
 import sys
 from typing import Any
 
-from primetime.archive.databases.address import is_one
 from primetime.cli import warehouse_copy
-from primetime.core import outputs
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import outputs
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
+from primetime.data.archive.databases.address import is_one
+from primetime.data.storage.warehouse import csv_output
 from primetime.inventory.model import Inventory
-from primetime.storage.warehouse import csv_output
-from primetime.workflows.warehouse_files import export_file, job_file, judge_files
+from primetime.workflows.data.warehouse_files import export_file, job_file, judge_files
 
 
 def run(inventory: Inventory, arguments: argparse.Namespace, console: Console) -> int:

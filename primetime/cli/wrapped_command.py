@@ -10,8 +10,9 @@ import re
 import shlex
 from typing import Protocol
 
-from primetime.core import confirmation, notices, program
+from primetime.core import notices, program
 from primetime.core.errors import UsageError
+from primetime.core.guards import confirmation
 
 _COMMON_TO_MOST_PROGRAMS = ("quiet", "verbose")
 

@@ -15,7 +15,7 @@ from pyinfra.api import FileUploadCommand, StringCommand
 from pyinfra.api.host import Host
 from pyinfra.api.util import get_file_io
 
-from primetime.core.masking import conceal_private_keys
+from primetime.core.messages.masking import conceal_private_keys
 from primetime.core.paths import PACKAGE, project
 from primetime.topology.secrets.value import Value, formatted_names, formatting_lines, rendered_names
 

@@ -30,8 +30,8 @@ from pyinfra.operations import crontab, files, server, systemd
 from primetime.converge import masked_secrets, restart, shared_work
 from primetime.converge.crontab import crontab as corrected_crontab
 from primetime.converge.project_code import asking
-from primetime.core import bind_mount
-from primetime.core.compiled_templates import CompiledTemplates
+from primetime.core.filesystem import bind_mount
+from primetime.core.messages.compiled_templates import CompiledTemplates
 from primetime.core.paths import REPO
 from primetime.rolespec import project_variables
 

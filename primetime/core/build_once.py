@@ -7,7 +7,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from primetime.core import file_lock
+from primetime.core.filesystem import file_lock
 
 TIMEOUT_S = 3600  # wait for another process, such as Maven with an empty cache on a slow line
 

@@ -6,7 +6,7 @@ import re
 import subprocess
 
 from primetime.core.paths import REPO
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.tool_environment import tool_environment
 
 VERSION = "0.13.0"
 UNKNOWN = "not known"

@@ -1,6 +1,6 @@
 """The definition of "accepted", "stored" and "counted", for the first page, `status` and Grafana's files.
 
-roles/monitoring/verdict_queries.py turns it into PromQL, and primetime/shows/vote_losses.py applies it to counters.
+roles/monitoring/verdict_queries.py turns it into PromQL, and shows/flow/vote_losses.py applies it to counters.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 
 if TYPE_CHECKING:
     from libcloud.compute.base import Node, NodeImage, NodeSize

@@ -12,8 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import replace
 
-from primetime.core import host_knowledge, notices, ssh, urgency
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core import notices, ssh
+from primetime.core.hosts import host_knowledge, urgency
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.waiting import stretch
 from primetime.inventory.model import MISSING, SILENT, UNCLAIMED, Inventory
 from primetime.inventory.servers_down import down_among, survey_named

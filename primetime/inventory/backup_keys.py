@@ -65,7 +65,7 @@ def missing_key(topology: Topology) -> PrimetimeError:
 
 def require_valid(topology: Topology, key: str) -> None:
     """Raise UsageError with the line of this machine's file, if an invalid key comes from there."""
-    from primetime.backup.vault import is_key  # imported late: slow
+    from primetime.data.backup.vault import is_key  # imported late: slow
 
     local = local_key(topology)
     if is_key(key):

@@ -7,22 +7,22 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from primetime.archive.places import Bucket, BucketAccess, Destination, NotListable, bucket_of, open_destination
-from primetime.backup import locations
-from primetime.backup.locations import Location
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive.places import Bucket, BucketAccess, Destination, NotListable, bucket_of, open_destination
+from primetime.data.backup import locations
+from primetime.data.backup.locations import Location
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.tables import erasures
 from primetime.inventory import backup_keys
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
-from primetime.storage.hbase import Hbase
-from primetime.storage.tables import erasures
 from primetime.topology import Topology
 from primetime.topology.secrets import access_key, earlier
 from primetime.topology.secrets import topology as secrets
 
 if TYPE_CHECKING:
-    from primetime.backup.vault import Vault
+    from primetime.data.backup.vault import Vault
 
 AWS_KEYS = "backup_aws_keys"
 LOOKUP_S = 10  # for asking the store about a place
@@ -131,7 +131,7 @@ def vault_of(topology: Topology, address: str, region: str, location: Location |
 
 def unlock(topology: Topology, address: str, place: Destination) -> Vault:
     """Like `vault_of`, for an open place. A key that only this machine has never takes over from the cluster's."""
-    from primetime.backup import key_chain, manifest, vault  # imported late: slow
+    from primetime.data.backup import key_chain, manifest, vault  # imported late: slow
 
     own = backup_keys.read_own(topology)
     try:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.refusals import OtherCluster
+from primetime.core.guards.refusals import OtherCluster
 from primetime.inventory.providers import provider_of
 from primetime.inventory.records import guard_record
 from primetime.topology import Topology

@@ -14,8 +14,8 @@ from pathlib import Path
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import read_json, write_json
-from primetime.core.text_files import read_text
-from primetime.core.topology_paths import declared_name, path_of
+from primetime.core.parsing.text_files import read_text
+from primetime.core.project_folder.topology_paths import declared_name, path_of
 from primetime.drivers.ssh.login import folder_of
 
 AT_ONCE = 16

@@ -9,7 +9,7 @@ from typing import Any
 
 from primetime import artifacts
 from primetime.core.errors import UsageError, joined
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.inventory import plain_pyinfra, prometheus_targets
 from primetime.inventory.firewall import into
 from primetime.inventory.host_releases import observed

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from primetime.core import host_knowledge, ssh
+from primetime.core import ssh
+from primetime.core.hosts import host_knowledge
 from primetime.inventory import availability
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory

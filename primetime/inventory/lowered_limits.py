@@ -10,8 +10,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from primetime.core import notices
-from primetime.core.confirmation import Answer
 from primetime.core.errors import PrimetimeError, Problem
+from primetime.core.guards.confirmation import Answer
 from primetime.core.parallel import in_parallel
 from primetime.inventory import protection
 from primetime.inventory.locator import locator_of

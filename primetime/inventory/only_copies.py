@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from primetime.core import confirmation, notices
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError
-from primetime.core.objections import Level, Objection
-from primetime.core.refusals import DataProtected, Refusal
+from primetime.core.guards import confirmation
+from primetime.core.guards.objections import Level, Objection
+from primetime.core.guards.refusals import DataProtected, Refusal
 from primetime.inventory import protection
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
-from primetime.core.viewer_tokens import EVERYBODY, sign_token
+from primetime.core.shows.viewer_tokens import EVERYBODY, sign_token
 from primetime.inventory.locator import locator_of
 from primetime.rolespec.settings import from_data, settings_classes
 from primetime.topology import Topology, app_entrance, app_names, cloud_of

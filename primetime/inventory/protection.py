@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from primetime.core import confirmation
-from primetime.core.confirmation import YES
 from primetime.core.errors import PrimetimeError
-from primetime.core.refusals import DataProtected
+from primetime.core.guards import confirmation
+from primetime.core.guards.confirmation import YES
+from primetime.core.guards.refusals import DataProtected
 from primetime.inventory.records import guard_record
 from primetime.topology import Topology
 

@@ -11,9 +11,9 @@ from typing import Any
 
 import msgspec
 
-from primetime.archive.hadoop import Hadoop
-from primetime.archive.places import Bucket, BucketAccess, Destination, Folder, open_destination
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive.hadoop import Hadoop
+from primetime.data.archive.places import Bucket, BucketAccess, Destination, Folder, open_destination
 from primetime.drivers.aws import regions
 from primetime.inventory import backup_places
 from primetime.jobs.host_inventory import UnfitHost

@@ -14,7 +14,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from primetime.core import job_calls
+from primetime.core.processes import job_calls
 from primetime.core.waiting import pause
 from primetime.jobs import messages, relay
 from primetime.jobs.channel import BEAT_S, START_S, Channel

@@ -11,8 +11,8 @@ from functools import cache
 
 from primetime import artifacts
 from primetime.core.paths import child_environment
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.core.waiting import stretch
 from primetime.drivers.aws.regions import endpoint_variables
 from primetime.inventory.model import Inventory

@@ -9,8 +9,9 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, get_type_hints
 
-from primetime.core import job_calls, notices, program, version, waiting
-from primetime.core.progress import SILENT
+from primetime.core import notices, program, version, waiting
+from primetime.core.messages.progress import SILENT
+from primetime.core.processes import job_calls
 from primetime.inventory.clients.answering import answering, using
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.jobs import arguments, messages, relay

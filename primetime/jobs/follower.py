@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from typing import get_type_hints
 
-from primetime.core import interrupts, job_calls, notices
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress, Reporter
+from primetime.core.messages.progress import Progress, Reporter
+from primetime.core.processes import interrupts, job_calls
 from primetime.inventory.model import Inventory
 from primetime.jobs import arguments, messages, relay
 from primetime.jobs.connection import OTHER_VERSION, Connection

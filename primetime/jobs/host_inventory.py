@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from primetime.core import connections
-from primetime.core.job_calls import on_controller
+from primetime.core.processes.job_calls import on_controller
 from primetime.core.waiting import stretch
 from primetime.inventory.clients.answering import using
 from primetime.inventory.model import HostAccess, Inventory

@@ -17,8 +17,9 @@ import traceback
 from contextlib import suppress
 from pkgutil import resolve_name
 
-from primetime.core import error_text, job_calls, notices, program, waiting
+from primetime.core import error_text, notices, program, waiting
 from primetime.core.errors import PrimetimeError
+from primetime.core.processes import job_calls
 from primetime.jobs import messages
 from primetime.jobs.command_link import CommandLink
 from primetime.jobs.host_inventory import HostInventory, UnfitHost

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, ParamSpec, TypeVar, cast
 
-from primetime.core import job_calls
+from primetime.core.processes import job_calls
 from primetime.topology.job_hosts import GROUP
 
 P = ParamSpec("P")

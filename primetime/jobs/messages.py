@@ -78,7 +78,7 @@ class Failure(_Message, frozen=True):
 
 
 class Call(_Message, frozen=True):
-    """Asks the command to run a function of core/job_calls.py."""
+    """Asks the command to run a function of core/processes/job_calls.py."""
 
     number: int
     function: str

@@ -14,12 +14,12 @@ from typing import BinaryIO
 
 import msgspec
 
-from primetime.archive import hadoop, log_lines, logs
-from primetime.archive.places import BucketAccess, Destination, open_destination, read_keys
-from primetime.core import journal
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import read_json, write_json, write_text
+from primetime.core.messages import journal
 from primetime.core.plurals import plural
+from primetime.data.archive import hadoop, log_lines, logs
+from primetime.data.archive.places import BucketAccess, Destination, open_destination, read_keys
 from primetime.logs import by_sender
 
 SUCCESS = "primetime_logs_archived_timestamp_seconds"

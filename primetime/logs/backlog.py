@@ -8,8 +8,8 @@ from contextlib import suppress
 from datetime import timedelta
 from typing import NamedTuple
 
-from primetime.core import metrics_text
-from primetime.core.quantities import age
+from primetime.core.parsing import metrics_text
+from primetime.core.parsing.quantities import age
 from primetime.inventory.service_health import Health, HostFile
 
 METRICS = HostFile("logs_sender", "/run/primetime-logs-sender/losses.prom")

@@ -12,8 +12,8 @@ from pathlib import Path
 
 from primetime.core import program
 from primetime.core.errors import UsageError
+from primetime.core.parsing.quantities import seconds
 from primetime.core.paths import program_beside
-from primetime.core.quantities import seconds
 from primetime.logs.line import OURS, SEVERITIES
 
 ALSO = {"error": "err", "warn": "warning", "critical": "crit", "emergency": "emerg"}

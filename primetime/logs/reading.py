@@ -15,7 +15,7 @@ from queue import SimpleQueue
 from typing import NamedTuple, TypeVar
 
 from primetime.core import notices, ssh
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.logs.line import Line, parse
 from primetime.logs.query import STORE_STATE, Query
 

@@ -6,8 +6,8 @@ from collections.abc import Collection, Sequence
 from fnmatch import fnmatchcase
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.parallel import in_parallel
-from primetime.core.suggestions import suggestion
 from primetime.inventory.model import Inventory
 from primetime.logs.line import OURS
 from primetime.logs.query import STORE_FOLDER

@@ -5,11 +5,11 @@ from collections import Counter
 from collections.abc import Sequence
 
 from primetime.core.plurals import plural
-from primetime.core.steps import ERROR, FAILED, OK, Step
+from primetime.core.records.steps import ERROR, FAILED, OK, Step
 from primetime.core.terminal.visible import visible
-from primetime.drills import sentences
-from primetime.drills.runner import Result
 from primetime.project.role_matrix import junit
+from primetime.shows.drills import sentences
+from primetime.shows.drills.runner import Result
 
 HEAD = ("result", "at", "step", "measured")
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_FILE
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.tool_environment import tool_environment
 
 USUAL_MAIN_BRANCHES = ("main", "master")
 

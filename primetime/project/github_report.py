@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-from primetime.core import markdown
+from primetime.core.messages import markdown
 
 MAX_SUMMARISED = 20  # failures; GitHub drops a summary of more than 1 MiB
 

@@ -13,10 +13,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from primetime.core.errors import Problem
-from primetime.core.interruptions import Interruption
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.guards.refusals import OtherCluster
+from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.paths import PROJECT_VARIABLE
-from primetime.core.progress import Progress, Reporter
-from primetime.core.refusals import OtherCluster
 from primetime.providers import create_part
 from primetime.topology import Topology
 

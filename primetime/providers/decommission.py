@@ -7,10 +7,11 @@ from dataclasses import replace
 from functools import partial
 
 from primetime.converge.removal.refusals import REPLICATED
-from primetime.core import notices, objections
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.guards import objections
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
 from primetime.inventory import only_copies, unstarted
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
@@ -18,10 +19,10 @@ from primetime.inventory.model import SILENT, HostsDown, Inventory
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.providers import driver_for
 from primetime.inventory.records import datanode_removal, member_record
-from primetime.machines.maintenance import datanodes, handover, health, last_lines, leaving_members
-from primetime.machines.maintenance.lost_data import ACTION, Loss, LostData
-from primetime.machines.maintenance.peers import peers_of
-from primetime.machines.maintenance.retirement import STOPPED_S, resume, retire
+from primetime.maintenance import datanodes, handover, health, last_lines, leaving_members
+from primetime.maintenance.lost_data import ACTION, Loss, LostData
+from primetime.maintenance.peers import peers_of
+from primetime.maintenance.retirement import STOPPED_S, resume, retire
 from primetime.providers.local import changes, hosts
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.settings import data_dirs, settings_classes

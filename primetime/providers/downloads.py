@@ -10,10 +10,10 @@ from functools import partial
 from primetime import artifacts
 from primetime.artifacts import debs, jars, uv
 from primetime.core import architectures, distributions
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.drivers.nspawn import images
 from primetime.inventory.providers import provider_of
-from primetime.machines import scratch_store
+from primetime.providers import scratch_store
 from primetime.providers.doctor import host, prerequisites
 from primetime.rolespec import project_packages
 from primetime.rolespec.settings import local_host_packages

@@ -7,18 +7,17 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
+from primetime.core.guards.refusals import OtherCluster
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import HOME_VARIABLE, PROJECT_VARIABLE, home
-from primetime.core.progress import Progress
-from primetime.core.refusals import OtherCluster
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory, NoHostUp
 from primetime.inventory.providers import driver_for, provider_of, remembered
-from primetime.machines.local import expiry
 from primetime.providers.base import Deleted, Obstacles, Provider, Status
-from primetime.providers.local import hosts, ownership
+from primetime.providers.local import expiry, hosts, ownership
 
 if TYPE_CHECKING:
     from primetime.drivers.base import MachineDriver

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from functools import cache
 
-from primetime.core import job_calls, urgency
 from primetime.core.errors import PrimetimeError
+from primetime.core.hosts import urgency
 from primetime.core.parallel import in_parallel
+from primetime.core.processes import job_calls
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.providers.base import provider_for

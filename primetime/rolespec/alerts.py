@@ -15,8 +15,8 @@ from typing import Any, Literal
 import yaml
 
 from primetime.core.errors import UsageError
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import role_files
-from primetime.core.suggestions import suggestion
 from primetime.rolespec import incidents, project_packages, role_folders
 
 __all__ = ["Alert"]

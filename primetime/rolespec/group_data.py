@@ -11,11 +11,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from primetime.core import inputs
 from primetime.core.errors import PrimetimeError, Problem, UsageError, joined, prefixed
 from primetime.core.files import source_files
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 from primetime.core.paths import project
-from primetime.core.text_files import decoded
 from primetime.rolespec import broken_files, project_packages, role_folders
 from primetime.rolespec.settings import problems, setting_names, settings_classes
 

@@ -12,11 +12,12 @@ from typing import Any
 
 import yaml
 
-from primetime.core import project_file, yaml_text
 from primetime.core.errors import UsageError
 from primetime.core.files import source_files
+from primetime.core.parsing import yaml_text
+from primetime.core.parsing.text_files import read_text
 from primetime.core.paths import REPO, project
-from primetime.core.text_files import read_text
+from primetime.core.project_folder import project_file
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import settings_classes

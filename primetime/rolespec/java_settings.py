@@ -10,7 +10,7 @@ from functools import partial
 from typing import Any
 
 from primetime.core.errors import Problem
-from primetime.core.quantities import kind
+from primetime.core.parsing.quantities import kind
 
 # Hadoop and HBase run on Java 17 and 21, but the default is 11 on Ubuntu 22.04, and 25 on Ubuntu 26.04.
 PACKAGES_ON = {"jammy": ("openjdk-17-jre-headless",), "resolute": ("openjdk-21-jre-headless",)}

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from primetime.core.errors import Problem, UsageError
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 from primetime.rolespec import log_exclusions
 
 KEYS = ("path", "starts", "exclude", "begin")

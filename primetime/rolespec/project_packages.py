@@ -14,11 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from primetime.core import project_modules
 from primetime.core.build_once import build_once
+from primetime.core.downloads.pip import run_pip
+from primetime.core.downloads.requirement_lists import RequirementList, read_lines
 from primetime.core.paths import REPO, cache, project
-from primetime.core.pip import run_pip
-from primetime.core.requirement_lists import RequirementList, read_lines
+from primetime.core.project_folder import project_modules
 
 FILE = "roles/requirements.txt"
 OWN_LOCK = REPO / "requirements" / "run.lock"

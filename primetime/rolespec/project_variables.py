@@ -15,8 +15,9 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from primetime.core import inputs, project_modules
+from primetime.core.parsing import inputs
 from primetime.core.paths import REPO, project
+from primetime.core.project_folder import project_modules
 from primetime.rolespec import project_packages
 
 OWN_DATA = "primetime_data"  # has primetime's values of SHARED

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from primetime.core.errors import Problem
-from primetime.core.text_files import read_text
+from primetime.core.parsing.text_files import read_text
 from primetime.rolespec.settings import setting_names
 
 _WRITTEN_BY_HAND = 100_000  # characters; a longer file is generated, and would delay each plan

@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from primetime.core import inputs
 from primetime.core.errors import UsageError
 from primetime.core.files import source_files
+from primetime.core.parsing import inputs
 from primetime.core.paths import REPO, project
 from primetime.rolespec.built_in import BUILT_IN
 

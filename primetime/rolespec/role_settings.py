@@ -8,7 +8,7 @@ from dataclasses import Field
 from typing import Any, ClassVar
 
 from primetime.core.errors import Problem
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.log_files import require_valid
 from primetime.rolespec.secret import Secret

@@ -20,10 +20,10 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from primetime.core.errors import Problem, UsageError, prefixed
-from primetime.core.missing_names import hint_for_missing_name
+from primetime.core.messages.missing_names import hint_for_missing_name
+from primetime.core.messages.suggestions import key_suggestion, suggestion
+from primetime.core.parsing.quantities import kind
 from primetime.core.paths import REPO, role_files, search_path
-from primetime.core.quantities import kind
-from primetime.core.suggestions import key_suggestion, suggestion
 from primetime.core.terminal.visible import is_line_of_text
 from primetime.rolespec import broken_files, local_packages, project_packages, project_variables, role_folders
 from primetime.rolespec.built_in import BUILT_IN, is_built_in

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from primetime.core.errors import Problem
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import key_suggestion, suggestion
 from primetime.core.paths import page, project
-from primetime.core.suggestions import key_suggestion, suggestion
 from primetime.rolespec import group_files, project_variables
 from primetime.rolespec.group_data import ALWAYS_RUNS, group_data, own_names
 from primetime.rolespec.settings import setting_names

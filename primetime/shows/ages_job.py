@@ -15,9 +15,9 @@ import msgspec
 
 from primetime.core import files
 from primetime.core.errors import PrimetimeError
-from primetime.core.latest_shows import CalendarEntry
-from primetime.shows import retention
-from primetime.storage.hbase import Hbase
+from primetime.core.shows.latest_shows import CalendarEntry
+from primetime.data.storage.hbase import Hbase
+from primetime.shows.erasure import retention
 
 TIMEOUT_S = 60.0
 

@@ -14,9 +14,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from primetime.core import distributions, launcher, notices, project_modules, topology_paths
-from primetime.core.brand import Brand
+from primetime.core import distributions, notices
 from primetime.core.errors import Problem, UsageError, joined
+from primetime.core.messages import launcher
+from primetime.core.messages.suggestions import key_suggestion, suggestion
 from primetime.core.paths import (
     REPO,
     note_loaded_project,
@@ -26,12 +27,13 @@ from primetime.core.paths import (
     using_project,
 )
 from primetime.core.poll_spec import PollSpec
-from primetime.core.suggestions import key_suggestion, suggestion
-from primetime.core.topology_paths import path_of as path_of
+from primetime.core.project_folder import project_modules, topology_paths
+from primetime.core.project_folder.topology_paths import path_of as path_of
+from primetime.core.shows.brand import Brand
+from primetime.data.storage.warehouse.audiences import Audience, Suggestions
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.rolespec import group_files, topology_files
 from primetime.rolespec.file_settings import FileSettings, resolve
-from primetime.storage.warehouse.audiences import Audience, Suggestions
 from primetime.topology import (
     app,
     backups,

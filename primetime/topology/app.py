@@ -14,8 +14,8 @@ from typing import Any
 
 from primetime.core import notices
 from primetime.core.errors import Problem
+from primetime.core.parsing.quantities import kind
 from primetime.core.paths import project
-from primetime.core.quantities import kind
 from primetime.core.terminal.visible import is_line_of_text
 from primetime.rolespec import Secret
 from primetime.rolespec.settings import settings_classes

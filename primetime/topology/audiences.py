@@ -15,10 +15,10 @@ from typing import Any
 
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
+from primetime.core.parsing.quantities import kind
+from primetime.core.parsing.text_files import read_text
 from primetime.core.paths import search_path
-from primetime.core.quantities import kind
-from primetime.core.text_files import read_text
-from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
+from primetime.data.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
 from primetime.topology.parsing import values
 from primetime.topology.parsing.values import Place, Value
 from primetime.topology.parsing.yaml_source import Source

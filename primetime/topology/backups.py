@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from primetime.archive.places import bucket_of
 from primetime.core.errors import Problem
-from primetime.core.quantities import seconds
+from primetime.core.parsing.quantities import seconds
+from primetime.data.archive.places import bucket_of
 from primetime.drivers.aws.regions import REGION, is_at_aws
 from primetime.topology.ec2.account import KMS_KEY
 from primetime.topology.parsing import values

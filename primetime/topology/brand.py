@@ -9,8 +9,8 @@ import math
 from collections.abc import Iterator
 from pathlib import Path
 
-from primetime.core.brand import LOGO_TYPES, MIN_CONTRAST, Brand, Colours, contrast, readable_shade
 from primetime.core.errors import Problem
+from primetime.core.shows.brand import LOGO_TYPES, MIN_CONTRAST, Brand, Colours, contrast, readable_shade
 from primetime.core.texts import languages
 from primetime.topology.parsing import values
 from primetime.topology.parsing.values import Place, Value

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from primetime.core.errors import Problem
-from primetime.core.quantities import kind
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.parsing.quantities import kind
 from primetime.drivers.aws.regions import REGION
 from primetime.topology.parsing import validate_values, values
 from primetime.topology.parsing.validate_values import DeclaredGroup

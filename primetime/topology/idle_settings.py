@@ -8,9 +8,9 @@ from pathlib import Path
 
 from primetime.core.errors import Problem, prefixed
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import key_suggestion
+from primetime.core.parsing.quantities import SHELL_VARIABLE
 from primetime.core.paths import project
-from primetime.core.quantities import SHELL_VARIABLE
-from primetime.core.suggestions import key_suggestion
 from primetime.rolespec import (
     file_settings,
     group_files,

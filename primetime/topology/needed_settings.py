@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
-from primetime.core import yaml_text
 from primetime.core.errors import Problem
 from primetime.core.files import source_files
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import project
 from primetime.rolespec import group_files, project_variables
 from primetime.rolespec.dependencies import daemons, label, role

@@ -8,8 +8,8 @@ from typing import Any
 
 from primetime.core import distributions
 from primetime.core.errors import Problem
-from primetime.core.quantities import kind
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.parsing.quantities import kind
 from primetime.topology.parsing import values
 from primetime.topology.parsing.validate_values import DeclaredGroup
 from primetime.topology.parsing.values import Place, Value, text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from primetime.core import launcher
+from primetime.core.messages import launcher
 from primetime.drivers.processes import landlock
 
 PROVIDER = "processes"

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import NamedTuple
 
-from primetime.core import yaml_text
+from primetime.core.parsing import yaml_text
 from primetime.rolespec.settings import value
 from primetime.topology import Topology, app_entrance, cloud_of, notify
 from primetime.topology.parsing.values import NONE

@@ -15,10 +15,11 @@ from urllib.parse import unquote
 import pytest
 from testinfra.backend.base import BaseBackend, CommandResult
 
-from primetime.core import private_script, ssh
+from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
-from primetime.core.project_file import default_topology
+from primetime.core.processes import private_script
+from primetime.core.project_folder.project_file import default_topology
 from primetime.core.waiting import scale_by_load
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live

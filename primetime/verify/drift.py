@@ -20,8 +20,8 @@ from pathlib import Path
 
 from primetime.converge.engine.report import Planned
 from primetime.core.errors import Problem, UsageError, prefixed
+from primetime.core.parsing.text_files import read_text
 from primetime.core.plurals import plural
-from primetime.core.text_files import read_text
 from primetime.rolespec import always_runs
 from primetime.rolespec.dependencies import owner
 from primetime.topology.parsing import yaml_source

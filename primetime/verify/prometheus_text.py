@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from primetime.core import http_client
-from primetime.core.metrics_text import read
+from primetime.core.parsing.metrics_text import read
 from primetime.core.waiting import scale_by_load
 
 __all__ = ["read", "samples"]

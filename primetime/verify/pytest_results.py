@@ -13,7 +13,7 @@ from typing import IO, Any
 
 import pytest
 
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.waiting import scale_by_load
 from primetime.rolespec.dependencies import label
 from primetime.verify.pytest_items import backend_of, groups_of_case, has_own_host, has_own_mark, limit_of, text_of

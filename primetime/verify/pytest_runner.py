@@ -25,10 +25,10 @@ import msgspec
 
 from primetime.core import notices
 from primetime.core.connections import Route
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.paths import child_environment, project
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.ssh import logins as ssh_logins
-from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import pause, scale_by_load, stretch
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label

@@ -9,7 +9,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 
 from primetime.converge import ConvergeReport
 from primetime.core import notices
-from primetime.core.progress import LONG_WAIT_S, Progress
+from primetime.core.messages.progress import LONG_WAIT_S, Progress
 from primetime.core.waiting import attempts, load_factor
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live

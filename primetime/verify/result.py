@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.paths import PACKAGE, REPO, project
 
 EVIDENCE_LENGTH = 200

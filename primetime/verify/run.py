@@ -10,9 +10,9 @@ from itertools import dropwhile
 from primetime.converge import ConvergeReport, converge
 from primetime.converge.engine.report import Change, RoleError
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
-from primetime.core.verdict import Verdict
+from primetime.core.records.verdict import Verdict
 from primetime.inventory.model import Inventory
 from primetime.inventory.selection import require_roles
 from primetime.rolespec import always_runs, role_folders

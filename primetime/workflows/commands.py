@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from primetime.workflows.policy import Command, Effect, Lock, Policy, Trace, named_action
+from primetime.workflows.guards.policy import Command, Effect, Lock, Policy, Trace, named_action
 
 START, INSPECT, SHOW = "Start", "Inspect", "Run a show"
 DATA, OPERATE, DEVELOP = "Viewers and data", "Operate", "Develop"

@@ -6,7 +6,7 @@ from primetime.core import http_client
 from primetime.core.event import ULID
 from primetime.core.waiting import scale_by_load, wait_for
 from primetime.inventory import phones
-from primetime.rehearsal.show_names import CHECK
+from primetime.shows.rehearsal.show_names import CHECK
 from primetime.topology import load
 from primetime.topology.shows import series
 from primetime.verify import LiveNode, server_owner

@@ -1,4 +1,4 @@
-"""The tables of primetime/storage/tables/FORMAT.md."""
+"""The tables of primetime/data/storage/tables/FORMAT.md."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from primetime.core.plurals import plural
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import health
+from primetime.maintenance import health
 
 
 def before_next_host(inventory: Inventory) -> Iterator[str]:

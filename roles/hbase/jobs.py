@@ -16,7 +16,7 @@ from primetime.topology import job_hosts
 from roles.hbase.settings import JOB_USER, HbaseJobs
 
 PROPERTIES = "/etc/primetime/jobs/unit.properties"
-FIRST_IMPORTS = "primetime.jobs.host_process, primetime.shows.polls.count_jobs, primetime.workflows.forget"
+FIRST_IMPORTS = "primetime.jobs.host_process, primetime.shows.polls.count.count_jobs, primetime.workflows.data.forget"
 
 
 @deploy("HBase jobs")

@@ -12,11 +12,11 @@ from xml.etree import ElementTree
 from primetime.artifacts import jars, jvm_class_archive, programs
 from primetime.core.parallel import in_parallel
 from primetime.core.paths import home
+from primetime.data.storage.hbase import admin
 from primetime.drivers.processes import landlock
 from primetime.drivers.processes.node import Service
 from primetime.providers.processes.setup import NodeSetup
 from primetime.rolespec.java_settings import level_name, text_of
-from primetime.storage.hbase import admin
 from roles.hbase.declared_tables import tables
 from roles.hbase.deploy import NO_WADL
 from roles.hbase.settings import Hbase, HbaseMaster, HbaseRegionserver, HbaseThrift

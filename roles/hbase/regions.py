@@ -18,8 +18,8 @@ from primetime.converge import this_host
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import scale_by_load
+from primetime.data.storage.hbase import admin
 from primetime.inventory.records import guard_record
-from primetime.storage.hbase import admin
 from primetime.topology import Topology
 from primetime.topology.shows.schedule import broadcasts
 from roles.hbase.declared_tables import missing_splits

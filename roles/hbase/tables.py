@@ -19,10 +19,10 @@ from pyinfra.context import host, state
 
 from primetime.core import http_client
 from primetime.core.waiting import attempts, load_factor, scale_by_load, stretch, wait_for, wait_while
-from primetime.storage.hbase import HbaseUnavailable, admin
-from primetime.storage.hbase.gateway_api import TableName, full_name
-from primetime.storage.hbase.thrift_gateway import Gateway
-from primetime.storage.tables.events import with_retries
+from primetime.data.storage.hbase import HbaseUnavailable, admin
+from primetime.data.storage.hbase.gateway_api import TableName, full_name
+from primetime.data.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.tables.events import with_retries
 
 RESPONSE_TIMEOUT_S = 3  # per attempt; a gateway without a master waits longer and longer between its own attempts
 STATE_TIMEOUT_S = 10  # a table's state is in hbase:meta, which may be moving

@@ -10,7 +10,7 @@ from primetime.core import notices
 from primetime.core.event import SALTS
 from primetime.core.paths import page
 from primetime.core.waiting import wait_for
-from primetime.storage.hbase import admin
+from primetime.data.storage.hbase import admin
 from primetime.verify import LiveNode
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited

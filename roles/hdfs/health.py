@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import health
+from primetime.maintenance import health
 from primetime.rolespec import block_copies
 from primetime.rolespec.dependencies import label
 from primetime.topology import NodeSpec

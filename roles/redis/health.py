@@ -13,8 +13,8 @@ def before_next_host(inventory: Inventory) -> Iterator[str]:
     if not inventory.topology.in_group("redis_sentinel"):  # then its hosts are independent
         return
     # imported late: the client of Redis takes long to load
+    from primetime.data.storage.counts.replication import describe_broken_link
     from primetime.inventory.clients.redis import client_on, translate_redis_errors
-    from primetime.storage.counts.replication import describe_broken_link
 
     for node in inventory.topology.in_group("redis"):
         try:

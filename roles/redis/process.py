@@ -5,9 +5,9 @@ from contextlib import suppress
 from redis import RedisError
 
 from primetime.artifacts import programs
+from primetime.data.storage.counts.client import Login, connect
 from primetime.drivers.processes.node import Service
 from primetime.providers.processes.setup import NodeSetup
-from primetime.storage.counts.client import Login, connect
 from roles.redis import values
 from roles.redis.settings import Redis
 

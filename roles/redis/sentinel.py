@@ -7,8 +7,8 @@ from pyinfra.operations import apt, files, systemd
 
 from primetime.converge import server_owner, systemd_unit, this_host
 from primetime.converge.operations import rendered, secret_file
+from primetime.data.storage import REDIS_PRIMARY
 from primetime.rolespec.settings import from_data
-from primetime.storage import REDIS_PRIMARY
 from primetime.topology.store_limits import redis_clients
 from roles.redis.settings import Redis, RedisSentinel
 

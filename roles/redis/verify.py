@@ -10,9 +10,9 @@ from redis.retry import Retry
 
 from primetime.core.paths import page
 from primetime.core.waiting import scale_by_load, wait_while
-from primetime.storage import REDIS_PRIMARY
-from primetime.storage.counts.client import Login, connect, routed
-from primetime.storage.counts.replication import describe_broken_link, link_down_s
+from primetime.data.storage import REDIS_PRIMARY
+from primetime.data.storage.counts.client import Login, connect, routed
+from primetime.data.storage.counts.replication import describe_broken_link, link_down_s
 from primetime.verify import LiveNode, server_owner
 from primetime.verify.host import Host
 from primetime.verify.readiness import awaited

@@ -12,9 +12,9 @@ from pyinfra.operations import apt, files
 from primetime.converge import systemd_unit, this_host
 from primetime.converge.operations import data_folder, remove_other_versions, secret_file, system_user, unpack_tar
 from primetime.converge.restart import UNITS
+from primetime.data.storage.warehouse.audiences import Config
 from primetime.inventory.clients.warehouse import PROGRAM
 from primetime.rolespec.settings import from_data
-from primetime.storage.warehouse.audiences import Config
 from primetime.topology import load
 from primetime.topology.shows import series
 from roles.java.deploy import install_java

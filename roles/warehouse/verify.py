@@ -44,7 +44,7 @@ SECRETS = [secret.name for secret in Warehouse.secrets]
 
 
 def _connect_as(node: LiveNode, user: str, password: str | None = None) -> psycopg.Connection[Any]:
-    from primetime.storage.warehouse.client import Login
+    from primetime.data.storage.warehouse.client import Login
 
     text = node.secret(f"warehouse_{user}").text if password is None else password
     port = node.settings(Warehouse).port

@@ -1,6 +1,6 @@
 """How to make the checks of HBase fail."""
 
-from primetime.storage.hbase import admin
+from primetime.data.storage.hbase import admin
 from roles.hbase.settings import HbaseThrift
 from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, outage
 from tests.conftest import Demo

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from primetime.core.waiting import wait_for
-from primetime.storage.receipts import unwrap
+from primetime.data.storage.receipts import unwrap
 from tests.conftest import Demo
 from tests.support.waiting import CLUSTER_S
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from primetime.core.event import row_key, ulid
 from primetime.core.paths import REPO
-from primetime.storage.hbase import Hbase
+from primetime.data.storage.hbase import Hbase
 from tests.checks.breaking import commanded, do
 from tests.conftest import Demo
 from tests.support.hosts.post_events import post

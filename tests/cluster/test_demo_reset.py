@@ -9,7 +9,7 @@ import pytest
 from primetime.core.event import ulid
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
-from primetime.rehearsal.seeding import seed_items
+from primetime.shows.rehearsal.seeding import seed_items
 from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.time_range import Window
 from primetime.topology import load, optional_groups

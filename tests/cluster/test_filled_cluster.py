@@ -8,14 +8,14 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
-from primetime.backup import manifest, snapshot
 from primetime.core.event import ulid
 from primetime.core.paths import PROJECT_VARIABLE, role_folders
+from primetime.data.backup import manifest, snapshot
+from primetime.data.storage.hbase import admin
 from primetime.inventory import backup_places
 from primetime.inventory.live import live
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.dependencies import role
-from primetime.storage.hbase import admin
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for

@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
+from primetime.data.storage.hbase import Cell, Hbase, HbaseUnavailable, admin
+from primetime.data.storage.hbase.reading_client import ReadingHbase
 from primetime.inventory.live import live
-from primetime.storage.hbase import Cell, Hbase, HbaseUnavailable, admin
-from primetime.storage.hbase.reading_client import ReadingHbase
 from primetime.topology import load
 from roles.hbase.tables import REGIONSERVERS_METRIC, _metric, is_initialised
 from tests.conftest import Demo

@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 import pytest
 
-from primetime.storage.hbase import Hbase, admin
-from primetime.storage.hbase import gateway_api as api
-from primetime.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.hbase import Hbase, admin
+from primetime.data.storage.hbase import gateway_api as api
+from primetime.data.storage.hbase.thrift_gateway import Gateway
 from tests.conftest import Demo
 
 # Run on the collector with the shipper's own bundle: puts the rows that it is given, as hex, and says how that went.
 PUT = """
 import json, sys
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
 host, port, table, rows = sys.argv[1], int(sys.argv[2]), sys.argv[3], json.loads(sys.argv[4])
 cells = {bytes.fromhex(row): [(bytes.fromhex(q), bytes.fromhex(v), t) for q, v, t in found] for row, found in rows}
 try:

@@ -8,15 +8,15 @@ from contextlib import contextmanager
 import pytest
 
 from primetime.core import http_client
+from primetime.data.storage.hbase import admin
 from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.inventory import backup_keys
 from primetime.inventory.clients.hbase import gateway_of
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.live import live
 from primetime.jobs.connection import LAUNCHER
-from primetime.storage.hbase import admin
 from primetime.topology import load
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
 from roles.hdfs.settings import HdfsNamenode
 from roles.java.deploy import TOOL
 from tests.conftest import Cli

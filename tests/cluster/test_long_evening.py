@@ -17,13 +17,13 @@ from typing import NamedTuple
 import pytest
 
 from primetime.core import ssh
+from primetime.data.storage.hbase import admin
 from primetime.inventory.clients.hbase import gateway_of, hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import health
-from primetime.rehearsal.steady_phones import SteadyPhones, entrances_of
-from primetime.storage.hbase import admin
+from primetime.maintenance import health
+from primetime.shows.rehearsal.steady_phones import SteadyPhones, entrances_of
 from primetime.topology import load
 from tests.support.apt_repository import SECURITY, Repository
 from tests.support.hosts import apt_sources

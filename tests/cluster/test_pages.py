@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.rehearsal.seeding import seed_items
+from primetime.shows.rehearsal.seeding import seed_items
 from tests.support.docs.demo_pages import PAGES
 from tests.support.docs.documented import Block, Shell, texts, typed
 

@@ -8,7 +8,7 @@ import pytest
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
-from primetime.machines.maintenance import health
+from primetime.maintenance import health
 from primetime.topology import load
 from tests.support.apt_repository import SECURITY, Repository
 from tests.support.hosts import apt_sources

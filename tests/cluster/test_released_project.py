@@ -14,10 +14,10 @@ from primetime.certificates import own_authority
 from primetime.certificates.trust import Trust
 from primetime.core.files import source_files
 from primetime.core.paths import REPO
+from primetime.data.storage.receipts import unwrap
 from primetime.drivers.nspawn.state import Network
-from primetime.rehearsal.probe import Entrance
-from primetime.rehearsal.steady_phones import SteadyPhones
-from primetime.storage.receipts import unwrap
+from primetime.shows.rehearsal.probe import Entrance
+from primetime.shows.rehearsal.steady_phones import SteadyPhones
 from roles.collector.settings import Collector
 from tests.support.checkouts import LAST_RELEASE, RELEASES, checkout, git
 from tests.support.hosts.lost_tables import empty_tables_command

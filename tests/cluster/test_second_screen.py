@@ -20,7 +20,7 @@ import yaml
 
 from primetime.core.event import ulid
 from primetime.core.paths import REPO
-from primetime.core.viewer_tokens import sign_token
+from primetime.core.shows.viewer_tokens import sign_token
 from tests.support.browser import chromium
 from tests.support.docs import first_show_page
 from tests.support.docs.documented import block_with, texts, typed

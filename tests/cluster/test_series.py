@@ -13,10 +13,10 @@ import pytest
 from primetime.core import http_client
 from primetime.core.event import ulid
 from primetime.core.paths import home
+from primetime.data.storage.hbase import admin
 from primetime.inventory import phones
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
-from primetime.storage.hbase import admin
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for

@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from primetime.inventory.live import live
-from primetime.stage.director import Director
+from primetime.shows.stage.director import Director
 from primetime.topology import load
 from primetime.workflows.control.cluster_control import ClusterControl
 from primetime.workflows.control.session_state import StateFile

@@ -17,7 +17,7 @@ import yaml
 
 from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn import leftovers
-from primetime.stage.background import ATTEND
+from primetime.shows.stage.background import ATTEND
 from tests.conftest import Cli
 from tests.support import seeds
 from tests.support.waiting import TIMEOUT_S, stretch

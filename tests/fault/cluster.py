@@ -16,12 +16,12 @@ from libcloud.compute.base import Node
 
 from primetime.core.event import row_key, ulid
 from primetime.core.ssh import plain_command
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
 from primetime.inventory.providers import driver_for
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.plan import Plan
-from primetime.rehearsal.record import runs
-from primetime.rehearsal.run import rehearse
-from primetime.storage.hbase import Hbase, HbaseUnavailable
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.run import rehearse
 from primetime.topology import load
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase as HbaseSettings

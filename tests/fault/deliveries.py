@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from primetime.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate import Certificate
 from tests.fault.cluster import Cluster
 from tests.fault.faults import Fault
 from tests.support.servers.relay import Relay

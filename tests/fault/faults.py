@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from primetime.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate import Certificate
 from tests.fault.cluster import Cluster
 
 Step = Callable[[Cluster], object]

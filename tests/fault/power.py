@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from primetime.storage.hbase import admin
+from primetime.data.storage.hbase import admin
 from tests.fault.cluster import STORE, Cluster
 from tests.fault.disk import MB, spool
 from tests.fault.faults import MANY_SEGMENTS, Fault

@@ -11,9 +11,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from primetime.core import git_checkout
 from primetime.core.paths import REPO, cache
-from primetime.rehearsal.certificate import Certificate
+from primetime.core.project_folder import git_checkout
+from primetime.shows.rehearsal.certificate import Certificate
 from tests.fault.matrix import ELSEWHERE, FAULTS
 
 COMMAND = "bin/primetime test --release --group fault"

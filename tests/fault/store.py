@@ -9,9 +9,9 @@ from typing import Any
 
 from primetime.core import http_client
 from primetime.core.paths import REPO
+from primetime.data.storage.hbase import HbaseUnavailable
 from primetime.inventory.live import live
-from primetime.rehearsal.plan import Plan
-from primetime.storage.hbase import HbaseUnavailable
+from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import NodeSpec, load
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase as HbaseSettings

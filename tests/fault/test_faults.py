@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.rehearsal.plan import Plan
+from primetime.shows.rehearsal.plan import Plan
 from tests.conftest import Demo
 from tests.fault import results
 from tests.fault.cluster import Cluster, Rehearsal

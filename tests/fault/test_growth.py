@@ -20,7 +20,7 @@ from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
 from primetime.inventory.records import member_record
 from primetime.rolespec.datanode_lists import EXCLUDE
-from primetime.shows import firing_alerts
+from primetime.shows.flow import firing_alerts
 from primetime.topology import load
 from tests.support.docs.documented import fenced
 from tests.support.hosts import interruptions

@@ -15,7 +15,7 @@ import yaml
 from primetime.core import http_client
 from primetime.inventory.live import live
 from primetime.providers.local.hosts import driver_for
-from primetime.rehearsal.ids import event_id, new_run
+from primetime.shows.rehearsal.ids import event_id, new_run
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for

@@ -6,7 +6,7 @@ import pytest
 
 from primetime.certificates import pem, serving
 from primetime.certificates.renewal import SECRET
-from primetime.machines.maintenance.collector_certificates import collectors
+from primetime.maintenance.collector_certificates import collectors
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli

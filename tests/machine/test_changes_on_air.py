@@ -15,7 +15,7 @@ import yaml
 
 from primetime.inventory.live import live
 from primetime.topology import load
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
 from roles.shipper.deploy import POLLS
 from tests.conftest import Cli
 from tests.support import seeds

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.inventory.live import live
 from primetime.topology import load
 from roles.hbase.settings import HbaseThrift

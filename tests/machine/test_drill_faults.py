@@ -7,8 +7,8 @@ import pytest
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import home
-from primetime.drills.changes import Changes, drilling
 from primetime.inventory.live import live
+from primetime.shows.drills.changes import Changes, drilling
 from primetime.topology import Topology, load
 from primetime.workflows.control.session_state import DRILL, StateFile
 from tests.conftest import Cli

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from primetime.drivers.nspawn import leftovers
-from primetime.machines.local import expiry
+from primetime.providers.local import expiry
 from primetime.topology import Topology, load
 from tests.conftest import Cli
 from tests.support.waiting import wait_for
@@ -42,7 +42,7 @@ def waits() -> list[int]:
             words = path.read_bytes().split(b"\0")
         except OSError:
             continue
-        if b"primetime.machines.local.expiry" in words and any(word.startswith(f"{NAME},".encode()) for word in words):
+        if b"primetime.providers.local.expiry" in words and any(word.startswith(f"{NAME},".encode()) for word in words):
             found.append(int(path.parent.name))
     return found
 

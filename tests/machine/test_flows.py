@@ -13,9 +13,9 @@ import pytest
 
 from primetime.core.event import ulid
 from primetime.core.waiting import wait_for
+from primetime.data.storage.polls.records import Window
 from primetime.inventory.live import live
 from primetime.shows.polls import streams
-from primetime.storage.polls.records import Window
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.aws.moto_server import REGION, running

@@ -19,12 +19,12 @@ from libcloud.compute.base import Node
 
 from primetime.cli import rehearse
 from primetime.core.terminal.console import Console
+from primetime.data.storage.hbase import Hbase
 from primetime.inventory import phones
 from primetime.providers.ec2 import generators
 from primetime.providers.ec2.hosts.ssh import Machine
-from primetime.rehearsal import environment
-from primetime.rehearsal.record import runs
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal import environment
+from primetime.shows.rehearsal.record import runs
 from tests.support import evening
 from tests.support.aws.metadata_server import metadata_server
 from tests.support.aws.moto_server import running
@@ -85,7 +85,9 @@ def test_a_generator_sends_the_burst_and_powers_off_without_heartbeats(
 
         monkeypatch.setattr(generators, "_parse_machine", on_the_host)
         monkeypatch.setattr(phones, "way_in", lambda *_, **__: ([("127.0.0.1", port)], None))
-        monkeypatch.setattr("primetime.workflows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", hbase.port))
+        monkeypatch.setattr(
+            "primetime.workflows.shows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", hbase.port)
+        )
         monkeypatch.setattr(environment, "_installed", lambda *_: "none")  # moto's other instances have no hosts
         parser = argparse.ArgumentParser()
         rehearse.add(parser)

@@ -11,11 +11,11 @@ import pytest
 from primetime.cli import rehearse
 from primetime.core import ssh
 from primetime.core.terminal.console import Console
+from primetime.data.storage.hbase import Hbase
 from primetime.inventory import phones
 from primetime.providers.ec2 import generators, up_down
 from primetime.providers.ec2.hosts import live
-from primetime.rehearsal.record import runs
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal.record import runs
 from primetime.topology import load
 from primetime.topology.ec2 import names as ec2_names
 from roles.hbase.settings import HbaseThrift
@@ -105,7 +105,9 @@ def test_generators_send_through_the_balancer_and_every_id_is_stored(
     words = ["-t", str(cluster.cli.topology), "--generators", "2", "--updates", "2000", "--wait", "10m"]
     monkeypatch.setattr(phones, "resolve", lambda names: [(network.BALANCER, port) for _, port in names])
     with hbase_for_the_shipper(cluster) as gateway:
-        monkeypatch.setattr("primetime.workflows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", gateway.port))
+        monkeypatch.setattr(
+            "primetime.workflows.shows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", gateway.port)
+        )
         assert rehearse.run(parser.parse_args(words), Console()) == 0
     [folder] = runs(cluster.topology).iterdir()
     certificate = json.loads((folder / "certificate.json").read_text())

@@ -19,7 +19,7 @@ import yaml
 
 from primetime.core import http_client, ssh
 from primetime.inventory.live import live
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.conftest import Cli

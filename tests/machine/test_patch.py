@@ -14,10 +14,10 @@ import pytest
 
 from primetime.core import http_client
 from primetime.core.distributions import NEEDED_PACKAGES
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
-from primetime.machines.maintenance import pause
+from primetime.maintenance import pause
 from primetime.topology import load
 from roles.hbase.settings import HbaseThrift
 from tests.support.apt_repository import SECURITY, Repository

@@ -7,7 +7,7 @@ import pytest
 from primetime.inventory import host_differences
 from primetime.inventory.clients.redis import client_on
 from primetime.inventory.live import live
-from primetime.machines.maintenance.replacement import replace_all
+from primetime.maintenance.replacement import replace_all
 from primetime.providers.local.replacement import LocalMachines
 from primetime.topology import load
 from tests.support.hosts.edited_cluster import Edited

@@ -17,11 +17,11 @@ import pytest
 from primetime.drivers.aws.drain_hook import DRAIN
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.hosts import live
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.record import Record, runs
-from primetime.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.record import Record, runs
+from primetime.shows.rehearsal.worker_messages import ACKED
 from primetime.topology import load
 from tests.support.aws.moto_server import REGION
 from tests.support.simulated_ec2.balancer import Balancer, balancer

@@ -9,12 +9,12 @@ import yaml
 
 from primetime.certificates import pem
 from primetime.certificates.renewal import SECRET
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, Ledger, Row
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
-from primetime.machines.maintenance.collector_certificates import collectors
+from primetime.maintenance.collector_certificates import collectors
 from primetime.providers.ec2 import up_down
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, Ledger, Row
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from tests.support.aws.moto_server import REGION

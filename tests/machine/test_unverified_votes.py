@@ -12,7 +12,7 @@ from primetime.core.waiting import wait_for
 from primetime.inventory import phones
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
-from primetime.shows.vote_results import Result, results
+from primetime.shows.polls.vote_results import Result, results
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.waiting import TIMEOUT_S

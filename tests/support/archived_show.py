@@ -3,7 +3,7 @@
 import json
 
 from primetime.core.event import ulid
-from primetime.storage.receipts import Receipt
+from primetime.data.storage.receipts import Receipt
 from tests.support.hbase.memory_hbase import RECEIVED_MS
 
 SHOW, HOUR_MS = "quiz-20261121", 3_600_000

@@ -3,7 +3,7 @@
 import sys
 import time
 
-from primetime.machines.background import BackgroundProcess, is_dismissed
+from primetime.providers.local.background import BackgroundProcess, is_dismissed
 
 POLL_S = 0.05
 

@@ -9,12 +9,12 @@ import pytest
 from primetime.cli import _parser, backup, restore
 from primetime.core import notices
 from primetime.core.terminal.console import Console
+from primetime.data.storage.hbase import admin
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.shows import erase_again
-from primetime.storage.hbase import admin
+from primetime.shows.erasure import erase_again
 from primetime.topology import load
-from primetime.workflows import backup as backing_up
-from primetime.workflows import restore as restoring
+from primetime.workflows.data import backup as backing_up
+from primetime.workflows.data import restore as restoring
 from tests.support.backups import SHOWS, STORE_TOPOLOGY, Store
 
 

@@ -4,17 +4,17 @@ import json
 from base64 import urlsafe_b64encode
 from itertools import count
 
-from primetime.backup import erasure_log, snapshot
-from primetime.backup.pruning import DAY_MS, Retention
-from primetime.backup.taking import NewBackup, Options
-from primetime.backup.vault import Vault
 from primetime.core.event import qualifier, row_key, ulid
-from primetime.shows import erase_again
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import erasures, forgotten
-from primetime.storage.tables.dead_letters import DeadLetter
-from primetime.storage.tables.erasures import Erasures
-from primetime.storage.tables.ledger import DONE, Row
+from primetime.data.backup import erasure_log, snapshot
+from primetime.data.backup.pruning import DAY_MS, Retention
+from primetime.data.backup.taking import NewBackup, Options
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import erasures, forgotten
+from primetime.data.storage.tables.dead_letters import DeadLetter
+from primetime.data.storage.tables.erasures import Erasures
+from primetime.data.storage.tables.ledger import DONE, Row
+from primetime.shows.erasure import erase_again
 from tests.support.archived_show import quiet
 from tests.support.hbase.memory_hbase import RECEIVED_MS, ReadHbase
 

@@ -8,7 +8,7 @@ from typing import Any
 import psycopg
 
 from primetime.core.event import ulid
-from primetime.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
+from primetime.data.storage.warehouse.audiences import Audience, Config, Shows, Suggestions
 from tests.support.servers.postgres_server import PostgresServer
 
 WEEKS = ("quiz-1", "quiz-2", "quiz-3", "quiz-4")  # the last one is the newest

@@ -3,13 +3,13 @@
 import yaml
 
 from primetime.core import notices
-from primetime.core.confirmation import Answer
-from primetime.core.git_checkout import contains, head
+from primetime.core.guards.confirmation import Answer
+from primetime.core.project_folder.git_checkout import contains, head
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records import guard_record
 from primetime.topology import load
-from primetime.workflows.changing import changing, to_apply
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing, to_apply
+from primetime.workflows.guards.policy import Overrides
 from tests.support.guarded_cluster import KEY, GuardedCluster, declaration
 from tests.support.team import commit, git
 
@@ -53,12 +53,12 @@ def first_clone(tmp_path, monkeypatch, capsys):
     """Yields a clone that has committed and applied both operators."""
     GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)
     for function in (head, contains):
-        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
+        monkeypatch.setattr(f"primetime.core.project_folder.git_checkout.{function.__name__}", function)
     git(tmp_path, "init", "-b", "main", "own")
     clone = Clone(tmp_path / "own")
     clone.declare(BOTH)
     commit(clone.folder)
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     clone.apply()
     yield clone
     notices.listen(lambda _: None)

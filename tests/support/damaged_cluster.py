@@ -15,16 +15,16 @@ import redis
 from bench.ports import free_port
 from primetime.agents.shipper import spool_survey
 from primetime.core.paths import REPO
-from primetime.ledger import accepted_losses, check
-from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.machines.maintenance.snapshots import Snapshots
-from primetime.rehearsal.plan import Plan
-from primetime.rehearsal.run import rehearse
-from primetime.shows import delete, erase_again, forget_viewer
-from primetime.storage.hbase import Hbase, admin
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import erasures, forgotten, ledger_merge, probe, spool_records
+from primetime.data.storage.hbase import Hbase, admin
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import erasures, forgotten, ledger_merge, probe, spool_records
+from primetime.maintenance.snapshots import Snapshots
+from primetime.shows.erasure import delete, erase_again, forget_viewer
+from primetime.shows.ledger import accepted_losses, check
+from primetime.shows.ledger.reconcile import Collectors, reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.run import rehearse
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.collector_server import SHOW, collector, event, kill_group
 from tests.support.servers.redis_server import RedisServer

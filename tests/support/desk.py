@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.by import By
 
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.inventory.providers import state_folder
-from primetime.shows.firing_alerts import Alerts
-from primetime.shows.vote_flow import Step
-from primetime.stage.desk import orders, readings, session
+from primetime.shows.flow.firing_alerts import Alerts
+from primetime.shows.flow.vote_flow import Step
+from primetime.shows.stage.desk import orders, readings, session
 from tests.support.poll_studio import Studio
 from tests.support.waiting import CLUSTER_S, TIMEOUT_S, stretch, wait_for
 

@@ -12,12 +12,13 @@ from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 
-from primetime.core import confirmation, notices
-from primetime.core.refusals import CheckoutBehind, NotConfirmed
+from primetime.core import notices
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import CheckoutBehind, NotConfirmed
 from primetime.topology import load
-from primetime.workflows import changing as guard
-from primetime.workflows.changing import changing
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards import changing as guard
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Overrides
 from tests.support.guarded_cluster import KEY, NAME
 from tests.support.team import git
 

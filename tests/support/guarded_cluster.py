@@ -18,9 +18,10 @@ import pytest
 import yaml
 
 from primetime import cli, workflows
-from primetime.core import file_lock, git_checkout
-from primetime.core.confirmation import Answer
-from primetime.core.refusals import CheckoutBehind
+from primetime.core.filesystem import file_lock
+from primetime.core.guards.confirmation import Answer
+from primetime.core.guards.refusals import CheckoutBehind
+from primetime.core.project_folder import git_checkout
 from primetime.core.terminal.console import Console
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.live import live
@@ -31,8 +32,8 @@ from primetime.providers.local import ownership
 from primetime.providers.local import state as local_state
 from primetime.providers.local.state import LocalState
 from primetime.topology import load
-from primetime.workflows.changing import changing
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Overrides
 
 NAME = "test-guards"
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
@@ -114,7 +115,7 @@ class GuardedCluster:
         patch.setattr(implementation, "frozen_groups", lambda _: self.frozen)
         for check in ("check_up", "check_down"):
             patch.setattr(implementation, check, lambda *_: None)
-        patch.setattr("primetime.core.confirmation._ask", None)  # a command leaves its console there
+        patch.setattr("primetime.core.guards.confirmation._ask", None)  # a command leaves its console there
         patch.setattr(cluster_state, "create_part", lambda topology, _: LocalState(topology))
         patch.setattr(local_state, "state_folder", lambda _: folder)
         patch.setattr(ownership, "_note", lambda _: folder / "made-from.json")
@@ -188,15 +189,15 @@ _BEFORE_THE_GUARD = {
     "providers.ec2.up_down.scale": _shrink,
     "providers.ec2.provider.Ec2Provider.rehearsal_lock": lambda *_: nullcontext(),
     "providers.doctor.host.why_no_hosts": lambda: "",
-    "workflows.delete_shows.using": lambda inventory, *_: inventory,
+    "workflows.data.delete_shows.using": lambda inventory, *_: inventory,
     "workflows.demo.on_hosts.install": lambda *_: None,
     "workflows.demo.as_processes.install": lambda *_: None,
     "workflows.demo.local.plan_reset": lambda *_: [],
-    "workflows.restore._open_backup": lambda *_: (None, None),
+    "workflows.data.restore._open_backup": lambda *_: (None, None),
     "workflows.app.releases._has_release": lambda _: True,
     "workflows.app.deploy.declared": lambda _: None,
-    "workflows.certificate._issue_if_due": lambda *_: SimpleNamespace(certificates=["new"]),
-    "workflows.certificate.converge": admit,
-    "machines.maintenance.collector_certificates.collectors": lambda _: [SimpleNamespace(served=None)],
-    "machines.maintenance.collector_certificates.install": _install_on_a_collector_without_https,
+    "workflows.credentials.certificate._issue_if_due": lambda *_: SimpleNamespace(certificates=["new"]),
+    "workflows.credentials.certificate.converge": admit,
+    "maintenance.collector_certificates.collectors": lambda _: [SimpleNamespace(served=None)],
+    "maintenance.collector_certificates.install": _install_on_a_collector_without_https,
 }

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.spool_survey import survey
-from primetime.backup import snapshot
-from primetime.ledger import after_restore, check
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import Spool
+from primetime.data.backup import snapshot
+from primetime.data.storage.spool.directory import Spool
+from primetime.shows.ledger import after_restore, check
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.backups import TOPOLOGY
 
 

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 
 from primetime.agents.audience import serve
 from primetime.core.errors import PrimetimeError
-from primetime.storage.counts.encoding import encode
-from primetime.storage.spool.segment_stream import Move
+from primetime.data.storage.counts.encoding import encode
+from primetime.data.storage.spool.segment_stream import Move
 from tests.support import shipping
 from tests.support.edited_topologies import EC2, LOCAL, problems, with_value
 from tests.support.servers.collector_server import SHOW, Response, Server, compact, event, new_id

@@ -12,10 +12,10 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from primetime.archive import logs
-from primetime.archive.log_lines import Entry
-from primetime.archive.places import Destination
 from primetime.core.files import write_text
+from primetime.data.archive import logs
+from primetime.data.archive.log_lines import Entry
+from primetime.data.archive.places import Destination
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import NodeSpec, load
 

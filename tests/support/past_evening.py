@@ -9,8 +9,8 @@ from types import SimpleNamespace
 from primetime.agents.metrics_server import MetricsServer
 from primetime.agents.stream_reader.delays import Delays
 from primetime.core.event import ulid
+from primetime.data.storage.spool.directory import Spool
 from primetime.shows.polls.clocks import TIME_HEADER, TOKENS_HEADER
-from primetime.storage.spool.directory import Spool
 from primetime.topology import load
 from primetime.topology.shows import series
 from tests.support.poll_studio import Studio

@@ -18,15 +18,17 @@ from primetime.cli import events
 from primetime.cli import poll_actions as command
 from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
+from primetime.data.storage.spool.directory import Spool
 from primetime.inventory.clients import redis as redis_client
 from primetime.inventory.model import HostsDown
-from primetime.ledger import check, shipped, spool_survey, vanished_spools
-from primetime.shows.polls import cluster_stores, count_jobs, live_counts
+from primetime.shows.ledger import check, shipped, spool_survey, vanished_spools
+from primetime.shows.polls import cluster_stores, live_counts
+from primetime.shows.polls.actions import live_count_update as after_orders
+from primetime.shows.polls.actions import orders
+from primetime.shows.polls.count import count_jobs
 from primetime.shows.ready import polls as ready
-from primetime.storage.spool.directory import Spool
 from primetime.topology import load
-from primetime.workflows import ledger, polls
-from primetime.workflows import live_counts as after_orders
+from primetime.workflows.data import ledger
 from tests.support.polls import Shipper, ballot, nonzero
 from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import collector
@@ -99,7 +101,7 @@ class Studio(ExitStack):
         for modules, name, replacement in (
             ((command, ledger, events), "live", self.inventory),
             ((ledger,), "using", lambda inventory, *_: inventory),
-            ((polls, after_orders, cluster_stores, ready, ledger, events), "hbase_of", lambda *_: self.hbase),
+            ((orders, after_orders, cluster_stores, ready, ledger, events), "hbase_of", lambda *_: self.hbase),
             ((cluster_stores, ready, check), "client_of", self._client),
             ((cluster_stores,), "upgrade_tables", lambda _: None),
             ((count_jobs, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204

@@ -13,13 +13,13 @@ from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.agents.shipper.segment_cleanup import OtherSink
 from primetime.core.event import ulid
 from primetime.core.poll_spec import PollSpec
-from primetime.core.verdict import Verdict
-from primetime.ledger.shipped import check_shipped
+from primetime.core.records.verdict import Verdict
+from primetime.data.storage.spool.directory import ANSWERS_FILE, Spool
+from primetime.data.storage.tables import forgotten
+from primetime.shows.ledger.shipped import check_shipped
 from primetime.shows.polls import doubts, lifecycle, results
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import Stores
-from primetime.storage.spool.directory import ANSWERS_FILE, Spool
-from primetime.storage.tables import forgotten
 from tests.support.ledger_checks import surveying
 from tests.support.shipping import RECEIVED_MS, SHOW, MemoryHbase
 

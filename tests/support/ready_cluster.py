@@ -17,21 +17,21 @@ from pathlib import Path
 from typing import Any
 
 from bench.ports import free_port
-from primetime.backup import drills, manifest
-from primetime.backup.vault import Vault
 from primetime.certificates import own_authority, pem
 from primetime.cli import show
 from primetime.converge import ConvergeReport
 from primetime.converge.engine.report import Planned
 from primetime.core import connections
 from primetime.core.terminal.console import Console
+from primetime.data.backup import drills, manifest
+from primetime.data.backup.vault import Vault
 from primetime.inventory import backup_places
 from primetime.inventory.records import kept_key
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.hosts import live
-from primetime.rehearsal import probe
 from primetime.shows.ready import entrance, from_outside
 from primetime.shows.ready.result import skipped
+from primetime.shows.rehearsal import probe
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from roles.hbase.settings import HbaseThrift

@@ -7,10 +7,11 @@ from collections import Counter
 from pathlib import Path
 from unittest.mock import patch
 
-from primetime.archive.places import open_destination
-from primetime.backup import lock
-from primetime.core import job_calls, notices
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared
+from primetime.core.processes import job_calls
+from primetime.data.archive.places import open_destination
+from primetime.data.backup import lock
 from primetime.inventory.clients import passwords
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.jobs.marker import beside_data

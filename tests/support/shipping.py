@@ -10,9 +10,9 @@ from typing import Any
 from zlib import crc32
 
 from primetime.core.event import ulid
-from primetime.storage.hbase import Cell, Hbase, HbaseUnavailable
-from primetime.storage.hbase.encoding import NO_HINT, ConditionalPut
-from primetime.storage.hbase.key_values import in_pages
+from primetime.data.storage.hbase import Cell, Hbase, HbaseUnavailable
+from primetime.data.storage.hbase.encoding import NO_HINT, ConditionalPut
+from primetime.data.storage.hbase.key_values import in_pages
 
 SPOOL = ulid(1_700_000_000_000, 7)
 RECEIVED_MS = 1_700_000_000_000
@@ -37,7 +37,7 @@ def vote(number: int, user: str, choice: str, pos_ms: int, poll: str = "final") 
 
 
 def record(seq: int, events: list[bytes], received_ms: int = RECEIVED_MS, unverified: int = 0) -> bytes:
-    """A committed group, as in primetime/storage/spool/FORMAT.md. Its last `unverified` events had no token."""
+    """A committed group, as in primetime/data/storage/spool/FORMAT.md. Its last `unverified` events had no token."""
     payload = b"".join(event + b"\n" for event in events)
     header = b"P%d %d %d %d %d " % (2 if unverified else 1, seq, len(payload), len(events), received_ms)
     header += b"%d " % unverified if unverified else b""

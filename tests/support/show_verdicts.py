@@ -4,12 +4,12 @@ from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
 
 from primetime.converge import ConvergeReport
+from primetime.data.storage.hbase import Hbase
 from primetime.inventory import phones
-from primetime.ledger import check, spool_survey
-from primetime.rehearsal import probe
+from primetime.shows.ledger import check, spool_survey
 from primetime.shows.ready import entrance, from_outside, services
+from primetime.shows.rehearsal import probe
 from primetime.shows.report import collect, page
-from primetime.storage.hbase import Hbase
 from primetime.topology import parse
 from tests.support.servers.collector_server import SHOW
 

@@ -15,18 +15,18 @@ from types import SimpleNamespace
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.core.poll_spec import PollSpec
+from primetime.data.storage.counts.client import script
+from primetime.data.storage.counts.encoding import encode
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import in_redis
+from primetime.data.storage.polls.records import parse_polls, parse_windows
+from primetime.data.storage.spool.segment_stream import Move
 from primetime.shows.polls import lifecycle
 from primetime.shows.polls.stores import NoStore
-from primetime.stage import actions, poller, room, scale_actions
-from primetime.stage.cue_script import now_ms
-from primetime.stage.phone_votes import START_MS, Audience, vote_event
-from primetime.stage.poll_actions import with_poll_actions
-from primetime.storage.counts.client import script
-from primetime.storage.counts.encoding import encode
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import in_redis
-from primetime.storage.polls.records import parse_polls, parse_windows
-from primetime.storage.spool.segment_stream import Move
+from primetime.shows.stage import actions, poller, room, scale_actions
+from primetime.shows.stage.cue_script import now_ms
+from primetime.shows.stage.phone_votes import START_MS, Audience, vote_event
+from primetime.shows.stage.poll_actions import with_poll_actions
 from primetime.workflows.control.session_state import announce_reset
 from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase

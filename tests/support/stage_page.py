@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from selenium.webdriver import ActionChains
 
-from primetime.stage import poller
+from primetime.shows.stage import poller
 from primetime.workflows.control.snapshot import Node, Poll, Proof
 from tests.support.servers.stage import FakeReadings, Running
 from tests.support.waiting import wait_for

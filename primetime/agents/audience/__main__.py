@@ -12,9 +12,9 @@ import msgspec
 
 from primetime.agents.audience import read
 from primetime.agents.audience.read import FORMATS
-from primetime.core import journal
 from primetime.core.errors import PrimetimeError
-from primetime.storage.warehouse.audiences import Config, load
+from primetime.core.messages import journal
+from primetime.data.storage.warehouse.audiences import Config, load
 
 
 def main() -> int:

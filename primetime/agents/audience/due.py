@@ -11,7 +11,7 @@ import psycopg
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import DRILL_SHOW
-from primetime.storage.warehouse.audiences import Config
+from primetime.data.storage.warehouse.audiences import Config
 
 
 def record_changes(postgres: psycopg.Connection[Any]) -> None:

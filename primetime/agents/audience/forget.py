@@ -11,7 +11,7 @@ import psycopg
 from primetime.agents.audience import due, parquet
 from primetime.agents.audience.rollups import literal
 from primetime.agents.audience.settle import LOCK, connect_duckdb, scratch_dir
-from primetime.storage.warehouse.audiences import Config
+from primetime.data.storage.warehouse.audiences import Config
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection

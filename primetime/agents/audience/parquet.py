@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from primetime.agents.audience.rollups import literal
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid_time_ms
-from primetime.core.latest_shows import Past
+from primetime.core.shows.latest_shows import Past
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection

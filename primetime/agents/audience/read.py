@@ -8,8 +8,8 @@ from typing import IO, TYPE_CHECKING
 
 from primetime.agents.audience import parquet
 from primetime.core.errors import PrimetimeError
-from primetime.storage.warehouse.audiences import Config
-from primetime.storage.warehouse.csv_output import exact_lines
+from primetime.data.storage.warehouse.audiences import Config
+from primetime.data.storage.warehouse.csv_output import exact_lines
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection

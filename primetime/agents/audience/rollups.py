@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
+from primetime.data.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
 
 MAX_ITEMS = 100  # newest items per viewer that are used: the number of pairs grows quadratically
 MAX_ITEM_LENGTH = 256  # characters; PostgreSQL refuses a key above 2.7 KB, which would stop all tables

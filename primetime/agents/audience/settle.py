@@ -19,9 +19,9 @@ import psycopg
 from primetime.agents.audience import due, parquet, rollups, spark, swap
 from primetime.agents.audience.rollups import literal
 from primetime.core.errors import PrimetimeError
-from primetime.core.latest_shows import rank
-from primetime.core.progress import Progress
-from primetime.storage.warehouse.audiences import Config
+from primetime.core.messages.progress import Progress
+from primetime.core.shows.latest_shows import rank
+from primetime.data.storage.warehouse.audiences import Config
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection

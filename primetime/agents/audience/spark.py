@@ -22,8 +22,8 @@ import msgspec
 from primetime.agents.audience.parquet import COLUMNS
 from primetime.agents.audience.rollups import counted_events, literal
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
-from primetime.storage.warehouse.audiences import Config
+from primetime.core.messages.progress import Progress
+from primetime.data.storage.warehouse.audiences import Config
 
 if TYPE_CHECKING:
     from duckdb import DuckDBPyConnection

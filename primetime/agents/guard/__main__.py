@@ -12,13 +12,13 @@ from primetime.agents.guard.agent import Agent, HostPaths
 from primetime.agents.guard.decision import CONNECTION_TAIL_S
 from primetime.agents.guard.member import Member
 from primetime.agents.signals import stop_at_sigterm
-from primetime.core import journal
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages import journal
+from primetime.data.storage.spool.adoption import Folders
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ebs_volumes import VolumesDriver
 from primetime.drivers.aws.load_balancer import BalancingDriver
 from primetime.drivers.aws.metadata import Metadata
-from primetime.storage.spool.adoption import Folders
 
 WAIT_S = 10.0
 

@@ -17,11 +17,11 @@ from primetime.agents.guard.member import Member
 from primetime.agents.guard.show_freeze import Quiet
 from primetime.agents.guard.target_health import TargetHealth
 from primetime.core.errors import PrimetimeError
+from primetime.data.storage.spool.adoption import Adoption, AdoptionChannel
+from primetime.data.storage.spool.directory import Spool
 from primetime.drivers.aws.ebs_volumes import Volumes
 from primetime.drivers.aws.errors import NotFound
 from primetime.drivers.aws.tags import NAME, OWNER
-from primetime.storage.spool.adoption import Adoption, AdoptionChannel
-from primetime.storage.spool.directory import Spool
 
 log = logging.getLogger("guard")
 

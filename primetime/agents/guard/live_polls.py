@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from primetime.core.event import DRILL_SHOW
-from primetime.storage.polls import last_votes
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.data.storage.polls import last_votes
+from primetime.data.storage.spool.directory import ANSWERS_FILE
 
 
 def is_any_on_air(spool: Path, now_s: float) -> bool:

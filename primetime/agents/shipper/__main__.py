@@ -12,9 +12,9 @@ from primetime.agents.shipper.config import load
 from primetime.agents.shipper.poll_publisher import DECLARED_FILE
 from primetime.agents.shipper.supervisor import Supervisor
 from primetime.agents.signals import stop_at_sigterm
-from primetime.core import journal
 from primetime.core.errors import PrimetimeError
-from primetime.storage.spool.directory import exclusive_lock
+from primetime.core.messages import journal
+from primetime.data.storage.spool.directory import exclusive_lock
 
 
 def main() -> int:

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from primetime.storage.spool.client_report import ClientReport, parse
+from primetime.data.storage.spool.client_report import ClientReport, parse
 
 MAX_VERSIONS = 8
 OTHER = "(other)"  # not a valid name of a version

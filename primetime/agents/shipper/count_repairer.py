@@ -12,12 +12,12 @@ from dataclasses import replace
 
 import redis
 
-from primetime.storage.counts import totals
-from primetime.storage.counts.keys import lease_key
-from primetime.storage.counts.lease import Lease
-from primetime.storage.counts.repair import Overtaken, repair
-from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import Poll
+from primetime.data.storage.counts import totals
+from primetime.data.storage.counts.keys import lease_key
+from primetime.data.storage.counts.lease import Lease
+from primetime.data.storage.counts.repair import Overtaken, repair
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.polls.records import Poll
 
 log = logging.getLogger("shipper")
 

@@ -13,8 +13,8 @@ from pathlib import Path
 
 from primetime.agents.shipper import lane_status
 from primetime.core import files
-from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.tables.forgotten import FILE, FILE_POLL_S, TABLE, TABLE_POLL_S, ForgottenViewers, read
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
+from primetime.data.storage.tables.forgotten import FILE, FILE_POLL_S, TABLE, TABLE_POLL_S, ForgottenViewers, read
 
 log = logging.getLogger("shipper")
 

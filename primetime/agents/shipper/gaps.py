@@ -7,8 +7,8 @@ import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.tables.ledger import LOST, OPEN, Ledger, Row
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.tables.ledger import LOST, OPEN, Ledger, Row
 
 log = logging.getLogger("shipper")
 

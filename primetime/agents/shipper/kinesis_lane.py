@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.selector import Selector
 from primetime.core.errors import PrimetimeError
-from primetime.storage.kinesis.writer import Record, Stream, records
-from primetime.storage.receipts import Receipt
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, Move
+from primetime.data.storage.kinesis.writer import Record, Stream, records
+from primetime.data.storage.receipts import Receipt
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_stream import GRACE_PERIOD_S, Move
 
 if TYPE_CHECKING:
     from primetime.drivers.aws.kinesis import StreamsDriver

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from primetime.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.directory import SegmentId
 
 _POLL_INTERVAL_S = 0.2
 

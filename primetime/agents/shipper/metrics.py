@@ -10,7 +10,7 @@ from itertools import accumulate
 from typing import Any
 
 from primetime.agents.shipper.sink_kinds import sink_of
-from primetime.storage.spool.client_report import BOUNDS_S
+from primetime.data.storage.spool.client_report import BOUNDS_S
 
 PREFIX = "primetime_shipper_"
 

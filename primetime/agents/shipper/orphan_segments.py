@@ -9,8 +9,8 @@ import time
 from pathlib import Path
 
 from primetime.core.files import try_lock
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_reader import Closed, SegmentReader
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.segment_reader import Closed, SegmentReader
 
 log = logging.getLogger("shipper")
 

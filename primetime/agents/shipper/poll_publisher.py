@@ -22,14 +22,14 @@ import redis
 
 from primetime.agents.shipper.count_repairer import CountRepairer, TotalsRepairer
 from primetime.agents.shipper.poll_windows import RECORDS_FILE, UNSAVED
-from primetime.core.count_gaps import TIMES
 from primetime.core.files import read_json
 from primetime.core.poll_spec import PollSpec
-from primetime.storage.counts import basis
-from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.polls import in_hbase, in_redis, last_votes, restores
-from primetime.storage.polls.records import Poll, Records, is_plain_mark, latest_polls, parse_polls, parse_tokens
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.core.shows.count_gaps import TIMES
+from primetime.data.storage.counts import basis
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
+from primetime.data.storage.polls import in_hbase, in_redis, last_votes, restores
+from primetime.data.storage.polls.records import Poll, Records, is_plain_mark, latest_polls, parse_polls, parse_tokens
+from primetime.data.storage.spool.directory import ANSWERS_FILE
 
 log = logging.getLogger("shipper")
 

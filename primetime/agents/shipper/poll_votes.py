@@ -7,8 +7,8 @@ from collections import Counter, defaultdict
 from typing import Any
 
 from primetime.core.vote_outcomes import COUNTED, FAULTS, UNVERIFIED
-from primetime.storage.counts.encoding import Outcomes
-from primetime.storage.polls.records import Windows
+from primetime.data.storage.counts.encoding import Outcomes
+from primetime.data.storage.polls.records import Windows
 
 MAX_POLLS = 100  # the latest ones: a season may leave many open
 _DATE = re.compile(r"-\d{8}$")

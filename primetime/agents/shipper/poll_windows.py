@@ -10,8 +10,8 @@ from pathlib import Path
 import redis
 
 from primetime.core.files import read_json
-from primetime.storage.polls import in_redis
-from primetime.storage.polls.records import Records, Windows, parse_windows
+from primetime.data.storage.polls import in_redis
+from primetime.data.storage.polls.records import Records, Windows, parse_windows
 
 RECORDS_FILE = "polls.records"  # in the spool's folder: store → its records, as the publisher last read them
 UNSAVED = "unsaved"  # in that file: the marks that Redis has had, and that HBase may lack

@@ -17,9 +17,9 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from primetime.agents.shipper.client_reports import ClientReports
 from primetime.agents.shipper.forgotten_cache import ForgottenCache, NoList
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, InvalidPosition, Move, SourceReader
-from primetime.storage.tables.forgotten import ForgottenViewers
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.segment_stream import GRACE_PERIOD_S, InvalidPosition, Move, SourceReader
+from primetime.data.storage.tables.forgotten import ForgottenViewers
 
 log = logging.getLogger("shipper")
 

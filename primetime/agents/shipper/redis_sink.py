@@ -19,8 +19,8 @@ from primetime.agents.shipper.poll_votes import PollVotes
 from primetime.agents.shipper.poll_windows import PollWindows
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.shipper.sink import Assignment, SinkSettings
-from primetime.core.count_gaps import SELF_REPAIR
-from primetime.storage.counts.client import (
+from primetime.core.shows.count_gaps import SELF_REPAIR
+from primetime.data.storage.counts.client import (
     FENCED,
     POLLS_CHANGED,
     RETENTION_S,
@@ -29,9 +29,9 @@ from primetime.storage.counts.client import (
     script,
     through_sentinels,
 )
-from primetime.storage.counts.encoding import Outcomes, encode
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, Move
+from primetime.data.storage.counts.encoding import Outcomes, encode
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_stream import GRACE_PERIOD_S, Move
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -13,10 +13,10 @@ from dataclasses import replace
 from typing import NamedTuple
 from zlib import crc32
 
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.record import LINE_MAX, head
-from primetime.storage.spool.segment_reader import SegmentReader, State
-from primetime.storage.tables.ledger import DONE, Row
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.record import LINE_MAX, head
+from primetime.data.storage.spool.segment_reader import SegmentReader, State
+from primetime.data.storage.tables.ledger import DONE, Row
 
 log = logging.getLogger("shipper")
 

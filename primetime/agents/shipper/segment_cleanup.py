@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.tables.ledger import Ledger, Row
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.tables.ledger import Ledger, Row
 
 log = logging.getLogger("shipper")
 

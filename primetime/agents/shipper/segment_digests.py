@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.spool.segment_reader import Live, SegmentReader
-from primetime.storage.tables import digests, segment_polls
-from primetime.storage.tables.batch import Batch
-from primetime.storage.tables.digests import DigestList
-from primetime.storage.tables.forgotten import ForgottenViewers
-from primetime.storage.tables.ledger import Row
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.segment_reader import Live, SegmentReader
+from primetime.data.storage.tables import digests, segment_polls
+from primetime.data.storage.tables.batch import Batch
+from primetime.data.storage.tables.digests import DigestList
+from primetime.data.storage.tables.forgotten import ForgottenViewers
+from primetime.data.storage.tables.ledger import Row
 
 READ_EVENTS = 5000
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import cache
 
 from primetime.core.event import DRILL_SHOW
-from primetime.storage.classify import Rejected, counted, decode_row_fields, kind, select
+from primetime.data.storage.classify import Rejected, counted, decode_row_fields, kind, select
 
 _BROADCAST = re.compile(r"(.+)-[0-9]{8}")
 _INVENTED = re.compile(rf"{DRILL_SHOW}(-rehearsal)*")  # as in topology/shows/series.py

@@ -6,9 +6,9 @@ import os
 from dataclasses import dataclass, field
 
 from primetime.agents.shipper.segment_digests import SegmentDigests
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_reader import SegmentReader
-from primetime.storage.tables.ledger import Row
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_reader import SegmentReader
+from primetime.data.storage.tables.ledger import Row
 
 BACKLOG_BYTES = 64 * 1024  # more than a small batch has
 

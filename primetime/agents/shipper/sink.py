@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.directory import SegmentId, Spool
 
 
 class Sink(Protocol):

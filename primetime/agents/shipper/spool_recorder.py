@@ -19,10 +19,10 @@ import msgspec
 import redis
 
 from primetime.core.errors import PrimetimeError
-from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.spool.directory import HANDED_OVER, UNDRAINED, Spool
-from primetime.storage.tables import ledger_merge, spool_records
-from primetime.storage.tables.spool_records import HEARTBEAT_S, IN_REDIS, SpoolRecord, SpoolState
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
+from primetime.data.storage.spool.directory import HANDED_OVER, UNDRAINED, Spool
+from primetime.data.storage.tables import ledger_merge, spool_records
+from primetime.data.storage.tables.spool_records import HEARTBEAT_S, IN_REDIS, SpoolRecord, SpoolState
 
 log = logging.getLogger("shipper")
 

@@ -23,9 +23,9 @@ from typing import Any
 
 from primetime.agents.shipper.config import load
 from primetime.core.event import digest, unverified
-from primetime.storage.spool.directory import Kind, SegmentId, Spool, adopted
-from primetime.storage.spool.record import Record
-from primetime.storage.spool.segment_reader import Fault, SegmentReader
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool, adopted
+from primetime.data.storage.spool.record import Record
+from primetime.data.storage.spool.segment_reader import Fault, SegmentReader
 
 _EMPTY: dict[str, Any] = {"bytes": 0, "records": 0, "events": 0, "misplaced": [], "seconds": []}
 

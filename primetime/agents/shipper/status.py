@@ -13,8 +13,8 @@ from typing import Any, NotRequired, TypedDict, cast
 
 from primetime.agents.shipper import ALONE
 from primetime.agents.shipper.sink_kinds import sink_of
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.record import LINE_MAX, Header, ends, head
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.record import LINE_MAX, Header, ends, head
 
 _SUMS = ("batches", "events", "dead_letters", "resent", "retries")
 _LANE_KEYS = (*_SUMS, "clients", "skipped_reports", "polls")

@@ -31,8 +31,8 @@ from primetime.agents.shipper.sink_worker import Lane, Throttle
 from primetime.agents.shipper.spool_recorder import SpoolRecorder, keep_merging
 from primetime.agents.signals import stop_at_sigterm
 from primetime.core.errors import PrimetimeError
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.directory import Spool
 
 log = logging.getLogger("shipper")
 

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 import psycopg
 
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
-from primetime.storage.classify import are_utf8
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_stream import GRACE_PERIOD_S, Move
-from primetime.storage.warehouse.client import (
+from primetime.data.storage.classify import are_utf8
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_stream import GRACE_PERIOD_S, Move
+from primetime.data.storage.warehouse.client import (
     Connection,
     InsertCounts,
     Lines,

@@ -26,8 +26,8 @@ from primetime.agents.stream_reader.checkpoints import Checkpoints
 from primetime.agents.stream_reader.collector import Collector, Stopped
 from primetime.agents.stream_reader.delays import Delays
 from primetime.agents.stream_reader.reader import Reader, read
-from primetime.core import journal
 from primetime.core.files import sync_folder
+from primetime.core.messages import journal
 from primetime.drivers.aws.kinesis import StreamsDriver
 
 log = logging.getLogger("stream")

@@ -10,7 +10,7 @@ import random
 from collections.abc import Callable, Iterator
 from threading import Event
 
-from primetime.storage import receipts
+from primetime.data.storage import receipts
 
 log = logging.getLogger("stream")
 

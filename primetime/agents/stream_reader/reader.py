@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from primetime.agents.stream_reader.checkpoints import ENDED, Checkpoints
 from primetime.agents.stream_reader.delays import Delays
 from primetime.core.errors import PrimetimeError
+from primetime.data.storage.kinesis.aggregation import deaggregate
 from primetime.drivers.aws.errors import AwsError
-from primetime.storage.kinesis.aggregation import deaggregate
 
 if TYPE_CHECKING:
     from primetime.drivers.aws.kinesis import StreamsDriver

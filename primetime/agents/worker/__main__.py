@@ -13,8 +13,8 @@ from primetime.agents.signals import stop_at_sigterm
 from primetime.agents.worker import config, timer
 from primetime.agents.worker.consumer import Consumer
 from primetime.agents.worker.member import InstanceLifecycle
-from primetime.core import journal
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages import journal
 from primetime.drivers.aws.sqs import QueuesDriver
 
 log = logging.getLogger("worker")

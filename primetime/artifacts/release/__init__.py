@@ -29,11 +29,12 @@ from primetime.artifacts.release.node import NODE
 from primetime.artifacts.release.python import PYTHON
 from primetime.artifacts.release.ruby import RUBY
 from primetime.artifacts.release.runtime import Building, Context, Plan, Runtime, Workshop
-from primetime.core import distributions, inputs, notices
+from primetime.core import distributions, notices
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.progress import Progress
+from primetime.core.parsing import inputs
 from primetime.core.paths import cache
-from primetime.core.progress import Progress
 
 FORMAT = 1
 ABOUT = "release.json"

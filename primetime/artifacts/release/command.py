@@ -11,7 +11,7 @@ from primetime.artifacts.release import variables
 from primetime.artifacts.release.runtime import Building
 from primetime.core import distributions, notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 
 _SCRIPT, _LOG, _PASSED = "build.sh", "build.log", "build.passed"  # beside the release's folders, and never packed
 _RUN = f"if sh {_SCRIPT} >{_LOG} 2>&1 </dev/null; then touch {_PASSED}; fi"

@@ -8,9 +8,9 @@ from pathlib import Path
 
 from pathspec import GitIgnoreSpec
 
-from primetime.core import git_checkout
 from primetime.core.errors import UsageError
-from primetime.core.text_files import read_text
+from primetime.core.parsing.text_files import read_text
+from primetime.core.project_folder import git_checkout
 
 FILE = ".primetimeignore"
 _FILES = (".slugignore", FILE)  # the first is Heroku's

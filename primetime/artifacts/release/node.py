@@ -13,10 +13,11 @@ from typing import Any
 
 from primetime.artifacts.release import command, versions
 from primetime.artifacts.release.runtime import Building, Plan, Runtime
-from primetime.core import architectures, inputs
-from primetime.core.download_errors import download_error, is_network_failure
+from primetime.core import architectures
+from primetime.core.downloads.download_errors import download_error, is_network_failure
 from primetime.core.errors import PrimetimeError, Problem, UsageError
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.parsing import inputs
+from primetime.core.processes.subprocesses import dies_with_parent
 
 _QUIET = ("--no-audit", "--no-fund", "--no-update-notifier", "--loglevel=error")
 _DEFAULTS = ("--global=false", "--dry-run=false", "--package-lock=true", "--bin-links=true")  # whatever ~/.npmrc says

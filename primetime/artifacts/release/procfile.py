@@ -12,9 +12,10 @@ import shlex
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from primetime.core import inputs, notices
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError
-from primetime.core.text_files import decoded
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 
 NAME = "Procfile"
 ENVIRONMENT = "environment"

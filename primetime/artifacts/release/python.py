@@ -30,10 +30,11 @@ from primetime.artifacts.release.python_locks import POETRY_LOCK, PROJECT, UV_LO
 from primetime.artifacts.release.python_packages import LISTS, Packages
 from primetime.artifacts.release.runtime import Building, Plan, Runtime
 from primetime.artifacts.release.virtual_environment import Installer, Target
-from primetime.core import architectures, git_checkout, notices
+from primetime.core import architectures, notices
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError, Problem, UsageError, prefixed
 from primetime.core.paths import cache
+from primetime.core.project_folder import git_checkout
 
 _VERSION = 4
 _ASKS_GIT = re.compile(r"hatch[-_]vcs|setuptools[-_]scm")

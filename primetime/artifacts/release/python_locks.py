@@ -13,7 +13,7 @@ from typing import Any
 from primetime.artifacts import uv
 from primetime.core.distributions import FULL_PYTHON
 from primetime.core.errors import UsageError
-from primetime.core.text_files import read_text
+from primetime.core.parsing.text_files import read_text
 
 PROJECT, UV_LOCK, POETRY_LOCK = "pyproject.toml", "uv.lock", "poetry.lock"
 _RESOLVER_VARIABLES = ("UV_EXCLUDE_NEWER", "UV_RESOLUTION", "UV_PRERELEASE", "UV_FORK_STRATEGY")  # a lock records them

@@ -13,9 +13,9 @@ from pathlib import Path
 from primetime.artifacts import uv
 from primetime.artifacts.release import python_locks, source
 from primetime.artifacts.release.python_locks import POETRY_LOCK, PROJECT, UV_LOCK, Table, read_toml, tool
-from primetime.core import inputs
+from primetime.core.downloads.requirement_lists import RequirementList, files_of, is_project, read_lines
 from primetime.core.errors import UsageError
-from primetime.core.requirement_lists import RequirementList, files_of, is_project, read_lines
+from primetime.core.parsing import inputs
 
 LISTS = ("requirements.lock", "requirements.txt")
 _VARIABLE = re.compile(r"\$\{(\w+)\}")

@@ -8,7 +8,7 @@ from pathlib import Path
 from primetime.artifacts.release import command, versions
 from primetime.artifacts.release.runtime import Building, Plan, Runtime
 from primetime.core import notices
-from primetime.core.download_errors import download_error, is_network_failure
+from primetime.core.downloads.download_errors import download_error, is_network_failure
 from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.paths import program_beside
 

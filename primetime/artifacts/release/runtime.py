@@ -8,7 +8,7 @@ from pathlib import Path
 
 from primetime.core.architectures import AMD64, ARM64
 from primetime.core.errors import Problem, UsageError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 
 # Runs a bash script in a folder, on the Debian release of the hosts with these packages. The files it writes are kept.
 Workshop = Callable[[str, Sequence[str], Path, Progress], None]

@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from primetime.artifacts.release import ignored
-from primetime.core import git_checkout, notices
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError
+from primetime.core.project_folder import git_checkout
 
 _APP_HOME = "/var/lib/app"
 _MAX_MB = 2048

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from primetime.core import distributions
 from primetime.core.errors import Problem
-from primetime.core.text_files import decoded
+from primetime.core.parsing.text_files import decoded
 
 Version = tuple[int, ...]
 _OTHERS = {

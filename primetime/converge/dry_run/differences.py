@@ -20,7 +20,7 @@ from pyinfra.api.util import get_file_io, get_file_sha256
 from primetime.converge.dry_run import private_files
 from primetime.converge.reloads import SIGHUP
 from primetime.converge.removal.deletion_command import Removal
-from primetime.core.masking import MASK, has_private_key, masked
+from primetime.core.messages.masking import MASK, has_private_key, masked
 from primetime.core.plurals import plural
 
 MAX_BYTES = 256 * 1024  # larger files are not compared line by line

@@ -14,12 +14,15 @@ from pathlib import Path
 from typing import Any
 
 from primetime.artifacts import jar_pins
-from primetime.core import inputs, outputs, program, project_modules
+from primetime.core import program
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import source_files
-from primetime.core.masking import masked_data
+from primetime.core.filesystem import outputs
+from primetime.core.messages.masking import masked_data
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import read_text
 from primetime.core.paths import PACKAGE, project, search_path
-from primetime.core.text_files import read_text
+from primetime.core.project_folder import project_modules
 from primetime.rolespec import project_packages
 from primetime.topology.parsing import inheritance
 

@@ -33,7 +33,7 @@ from primetime.converge.project_code import running
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal.operations import Removals
 from primetime.converge.removal.steps import Phase
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 
 NOT_INSTALLED = "a new daemon of the store could not be installed, so no host has got or lost a role"
 

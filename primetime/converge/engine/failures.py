@@ -28,7 +28,7 @@ from primetime.converge.facts.fast_ssh import FastSSH, NamedLocalConnector
 from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.state import is_of_project
 from primetime.converge.put_back.watch import is_watched
-from primetime.core.download_errors import is_network_failure
+from primetime.core.downloads.download_errors import is_network_failure
 from primetime.core.errors import PrimetimeError
 
 _NO_NETWORK = "a download has failed: check this host's DNS, route and proxy, and converge again"

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from primetime.converge.removal import members, store_ports
 from primetime.core.errors import NotAsDeclared
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.inventory import unstarted
 from primetime.inventory.host_data import heap_mb
 from primetime.inventory.model import Inventory

@@ -21,7 +21,7 @@ from gevent.monkey import get_original
 from pyinfra.api.output import set_echo
 from pyinfra.context import ctx_host
 
-from primetime.core.masking import masked, masked_output
+from primetime.core.messages.masking import masked, masked_output
 
 _PYINFRA_FOLDERS = tuple(f"{pyinfra.__path__[0]}{part}" for part in ("/api/", "_cli/"))
 _FAILURE_REPORTS = ("print_host_combined_output", "log_error_or_warning")  # functions of pyinfra

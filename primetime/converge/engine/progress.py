@@ -14,7 +14,7 @@ from pyinfra.api.state import BaseStateCallback, State
 from primetime.converge.engine import eta
 from primetime.converge.engine.failures import Failures
 from primetime.converge.operation_names import operation_name
-from primetime.core.progress import LONG_WAIT_S
+from primetime.core.messages.progress import LONG_WAIT_S
 
 QUOTE_AFTER_S = 2 * LONG_WAIT_S
 STARTED_BEFORE_S = 60.0  # an earlier operation has started the service that one waits for

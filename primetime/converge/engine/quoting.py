@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked_output
+from primetime.core.messages.masking import masked_output
 from primetime.inventory.model import Inventory
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets

@@ -25,11 +25,13 @@ from primetime.converge.engine.report import (
     RoleError,
     refusal,
 )
-from primetime.core import host_knowledge, interruptions, notices, ssh
-from primetime.core.converge_process import Runner, start_runner
+from primetime.core import notices, ssh
 from primetime.core.errors import HostRefusal, NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.interruptions import Interruption
-from primetime.core.progress import Passing, Progress
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.hosts import host_knowledge
+from primetime.core.messages.progress import Passing, Progress
+from primetime.core.processes.converge_process import Runner, start_runner
 from primetime.inventory import host_differences
 from primetime.inventory.locator import locator_of
 from primetime.inventory.records import history

@@ -45,8 +45,9 @@ from primetime.converge.project_code.prediction import ProjectPredictor
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.put_back import watch
 from primetime.converge.removal.operations import Removals
-from primetime.core import host_knowledge, program
+from primetime.core import program
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.hosts import host_knowledge
 from primetime.core.plurals import plural
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live

@@ -29,7 +29,8 @@ from pyinfra.connectors.util import (
     write_stdin,
 )
 
-from primetime.core import private_script, ssh
+from primetime.core import ssh
+from primetime.core.processes import private_script
 from primetime.core.ssh.logins import reason
 from primetime.drivers.ssh.on_server import APT_CONFIG
 

@@ -14,10 +14,11 @@ from primetime.converge.origins import Origin
 from primetime.converge.project_code import applied_roles, own_roles
 from primetime.converge.project_code.mistakes import cause_of, describe, role_of
 from primetime.converge.project_code.state import ProjectState
-from primetime.core import inputs, project_modules
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 from primetime.core.paths import REPO, project
-from primetime.core.text_files import decoded
+from primetime.core.project_folder import project_modules
 from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import needs_no_line
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import FrameType
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.missing_names import hint_for_missing_name
+from primetime.core.messages.missing_names import hint_for_missing_name
 from primetime.core.paths import PACKAGE, project
 
 

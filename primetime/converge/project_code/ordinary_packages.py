@@ -13,7 +13,7 @@ from primetime.artifacts import debs
 from primetime.converge.each_host import on_each
 from primetime.converge.engine.report import Change
 from primetime.converge.operations import install_debs
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.rolespec import local_packages, project_variables
 
 OPERATION = "Install the packages of all roles from the controlling machine's cache"  # of base

@@ -16,7 +16,7 @@ from pyinfra.api.state import StateOperationHostData
 
 from primetime.converge import pyinfra_patches, this_host
 from primetime.converge.put_back.kept_files import is_within_any
-from primetime.core.masking import SHORTEST
+from primetime.core.messages.masking import SHORTEST
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 

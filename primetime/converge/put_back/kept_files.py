@@ -15,7 +15,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypedDict
 
-from primetime.core import fsync
+from primetime.core.filesystem import fsync
 
 FOLDER = "/var/lib/primetime-kept"
 

@@ -32,7 +32,7 @@ from primetime.converge.put_back import kept_files, on_host
 from primetime.converge.put_back.changes import Change, list_versions
 from primetime.converge.put_back.expectations import Expectation
 from primetime.converge.restart import is_active, state_of
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 from primetime.health import answers
 

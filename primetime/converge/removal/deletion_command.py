@@ -18,7 +18,7 @@ from primetime.converge.removal.item_states import Item
 from primetime.converge.removal.items_on_host import Outcome
 from primetime.core import deletion
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.drivers.ssh.site import PYTHON, source_of_call
 
 NAMED_PATHS = 200  # the length of a command line is limited

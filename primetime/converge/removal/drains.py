@@ -27,7 +27,7 @@ def drain_spool(spool: str, kept_s: float = 0) -> str:
 
     The shipper keeps a stored segment for `kept_s`.
     """
-    from primetime.storage.spool.directory import UNDRAINED  # imported late, for a quick start
+    from primetime.data.storage.spool.directory import UNDRAINED  # imported late, for a quick start
 
     limits = {"stalled_s": STALL_TIMEOUT_S, "most_load": MAX_LOAD_FACTOR, "kept_s": math.ceil(kept_s)}
     values = {"draining": DRAIN_FLAG_FILE, "undrained": f"{spool}/{UNDRAINED}", **limits}

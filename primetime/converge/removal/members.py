@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.inventory.model import Inventory
 from primetime.rolespec import store_folders

@@ -9,7 +9,7 @@ from typing import Any
 
 from jinja2 import PackageLoader, StrictUndefined
 
-from primetime.core.compiled_templates import CompiledTemplates
+from primetime.core.messages.compiled_templates import CompiledTemplates
 from primetime.core.texts import ENGLISH
 
 

@@ -204,7 +204,7 @@ void buckets(u64 count, const u8 *hashes, const u64 *labels, u64 *sizes, u64 *me
             members[kept] = members[at], member_labels[kept] = member_labels[at];
 }
 
-/* HBase's KeyValues, as `encoded` of storage/hbase/multi_request.py writes them. */
+/* HBase's KeyValues, as `encoded` of data/storage/hbase/multi_request.py writes them. */
 
 enum { LENGTHS = 12, STAMP_LENGTH = 9, AFTER_START = ID_LENGTH + DIGEST_LENGTH + STAMP_LENGTH };
 
@@ -331,7 +331,7 @@ void sort_cells(u64 count, const u8 *data, u64 *ranks, u64 *starts, Ranked *room
     for (u64 n = 0; n < count; n++) ranks[n] = from[n].rank, starts[n] = from[n].start;
 }
 
-/* Cells of a backup, as `packed` of backup/cells.py writes them: three lengths, the time, row, qualifier and value. */
+/* Cells of a backup, as `packed` of data/backup/cells.py writes them: three lengths, the time, row, qualifier and value. */
 
 enum { TIME_AT = 8, TIME_LENGTH = 8, HEAD = 16, MAX_QUALIFIER = 65535, FAMILY = 'e', PUT = 4 };
 

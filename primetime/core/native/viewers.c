@@ -1,4 +1,4 @@
-/* Finds the events that may belong to a forgotten viewer, for storage/tables/forgotten.py. Python decides about those.
+/* Finds the events that may belong to a forgotten viewer, for data/storage/tables/forgotten.py. Python decides about those.
  *
  * It parses no JSON. An event can only have a viewer if it contains `"user"`, or escapes a letter of that key. So an
  * event is cleared if it has neither, or has `"user"` once, before a plain name whose hash is not in the list's filter.

@@ -1,4 +1,4 @@
-/* Reads the usual votes of a poll for shows/polls/usual_votes.py, and counts receipts. Python reads all other votes.
+/* Reads the usual votes of a poll for shows/polls/count/usual_votes.py, and counts receipts. Python reads all other votes.
  *
  * A usual vote is valid and has no backslash. Its fields, and those of its `data`, are strings or whole numbers.
  * Each line ends with a newline, at which every loop over its bytes stops.
@@ -160,7 +160,7 @@ u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, const u64 *stored, 
     return usual;
 }
 
-/* The rules of Judge in shows/polls/counting.py, for receipts that either language has written. */
+/* The rules of Judge in shows/polls/count/counting.py, for receipts that either language has written. */
 
 enum { R_KEY, R_USER, R_PLACE, R_POS_MS, R_ID, R_CHOICE, R_DIGEST, R_IN_TIME, R_AT_MS, R_VERIFIED, R_FIELDS };
 enum { VOTERS, INVALID, EARLY, LATE, UNVERIFIED, REPLACED, BY_CHOICE };
@@ -272,7 +272,7 @@ static u8 *put_ballot(u8 *to, const Item *receipt, u64 voter, u64 recency, u64 p
     return to;
 }
 
-/* The rows of shows/polls/table.py */
+/* The rows of shows/polls/exports/table.py */
 
 enum { CELL_START = 0xff, CELL_END = 0xfe }; /* UTF-8 has neither */
 

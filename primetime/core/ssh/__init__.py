@@ -11,8 +11,8 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from primetime.core import urgency
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.hosts import urgency
 from primetime.core.paths import page, program_beside
 from primetime.core.ssh import logins
 from primetime.core.waiting import load_factor, stretch

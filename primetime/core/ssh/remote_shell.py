@@ -6,7 +6,7 @@ import secrets
 import shlex
 from collections.abc import Callable
 
-from primetime.core.private_script import in_variable
+from primetime.core.processes.private_script import in_variable
 
 # A lost connection ends the shell with a signal, for which dash runs no EXIT trap.
 _START = b"""

@@ -22,9 +22,9 @@ from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import Any, TextIO
 
+from primetime.core.messages.progress import Passing
 from primetime.core.paths import home
-from primetime.core.progress import Passing
-from primetime.core.run_log import RunLog
+from primetime.core.records.run_log import RunLog
 from primetime.core.terminal.colours import painted
 from primetime.core.terminal.visible import Safe, visible
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.tool_environment import tool_environment
 
 UMASK = 0o022  # for the files of hosts, whatever the caller's is: their services must read them
 SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")

@@ -18,7 +18,7 @@ from libcloud.compute.types import NodeState
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.drivers.base import MachineDriver
 from primetime.drivers.nspawn import (
     cgroup,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 
-from primetime.core import file_lock
+from primetime.core.filesystem import file_lock
 from primetime.drivers.nspawn.state import Network
 
 _GRACE_S = 0.2  # another process may hold the lock for an instant to check it

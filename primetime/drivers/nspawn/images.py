@@ -14,12 +14,13 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from primetime.core import file_lock, files
-from primetime.core.download_errors import download_error
+from primetime.core import files
+from primetime.core.downloads.download_errors import download_error
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.filesystem import file_lock
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import cache
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.drivers.nspawn import apt_sources, commands, host_files, state
 from primetime.drivers.nspawn.image_recipe import Recipe
 from primetime.drivers.nspawn.state import Network

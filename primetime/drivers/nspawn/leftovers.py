@@ -10,7 +10,7 @@ import re
 from collections.abc import Container, Iterator
 from pathlib import Path
 
-from primetime.core import file_lock
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import RUN, STATE
 from primetime.drivers.nspawn import cgroup, firewalls, network, state
 from primetime.drivers.nspawn.state import NETWORK_NAME, Network

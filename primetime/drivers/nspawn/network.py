@@ -17,8 +17,9 @@ from ipaddress import IPv4Network, ip_network
 from pathlib import Path
 from typing import Any
 
-from primetime.core import file_lock, files, notices
+from primetime.core import files, notices
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import RUN, STATE
 from primetime.drivers.nspawn import cgroup, commands, firewalls, resolvers, ssh, state
 from primetime.drivers.nspawn.resolvers import host_resolv_conf as host_resolv_conf

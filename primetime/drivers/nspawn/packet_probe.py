@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Interface
 
-from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.waiting import load_factor, wait_for
 from primetime.drivers.nspawn import commands, firewalls, network, state
 from primetime.drivers.nspawn.state import Network

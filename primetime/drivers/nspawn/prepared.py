@@ -23,9 +23,9 @@ from primetime.artifacts.debs import DebSet
 from primetime.core import files
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import cache, program_beside
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.drivers.nspawn import commands, host_files, state
 from primetime.drivers.nspawn.state import Network
 

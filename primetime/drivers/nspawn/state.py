@@ -25,9 +25,9 @@ from hashlib import sha256
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import read_json, write_json
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import RUN, STATE
 from primetime.drivers.nspawn import host_files
 

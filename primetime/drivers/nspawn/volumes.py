@@ -16,7 +16,7 @@ from primetime.drivers.nspawn.state import Network, NodeRecord
 
 SPOOL = "var/spool/primetime"
 SEGMENTS = (".open", ".sealed")
-UNDRAINED = "spool.undrained"  # storage/spool/FORMAT.md
+UNDRAINED = "spool.undrained"  # data/storage/spool/FORMAT.md
 NUMBERS = (".ulid", ".number", ".next", ".handed-over")  # the files that tell where such a spool ends
 
 

@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.drivers.nspawn import commands, images, prepared
 
 FOLDER = "/build"

@@ -9,8 +9,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from primetime.core import file_lock, files
+from primetime.core import files
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import process_folder
 from primetime.drivers.processes.node import ProcessNode
 

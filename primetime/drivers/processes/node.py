@@ -11,10 +11,11 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from primetime.core import file_lock, files
+from primetime.core import files
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import child_environment
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.core.waiting import scale_by_load, stretch, wait_until
 
 # Files in a node's folder

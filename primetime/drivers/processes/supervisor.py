@@ -19,8 +19,9 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO
 
-from primetime.core import file_lock, files
-from primetime.core.journal import STREAM_VARIABLE, stream_id
+from primetime.core import files
+from primetime.core.filesystem import file_lock
+from primetime.core.messages.journal import STREAM_VARIABLE, stream_id
 from primetime.drivers.processes.node import JOURNAL, LOCK, OLD_JOURNAL, SESSION, ProcessNode, Service
 
 POLL_S = 0.5  # also the pause before a restart

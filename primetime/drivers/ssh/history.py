@@ -8,10 +8,12 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 
-from primetime.core import history, parallel, ssh, urgency
+from primetime.core import parallel, ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.history import Entry
+from primetime.core.hosts import urgency
 from primetime.core.paths import program_beside
+from primetime.core.records import history
+from primetime.core.records.history import Entry
 from primetime.drivers.ssh.login import config_for
 from primetime.drivers.ssh.on_server import STATE
 from primetime.drivers.ssh.site import UNREACHABLE, ReachedServer, Site, in_parallel

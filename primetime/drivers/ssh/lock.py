@@ -10,10 +10,12 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
-from primetime.core import host_knowledge, identity, ssh
+from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.guards.refusals import Locked
+from primetime.core.hosts import host_knowledge
 from primetime.core.paths import program_beside
-from primetime.core.refusals import Locked
+from primetime.core.records import identity
 from primetime.core.waiting import stretch
 from primetime.drivers.ssh.site import LOCK, ReachedServer
 

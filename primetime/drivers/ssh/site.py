@@ -19,12 +19,13 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, TypeVar
 
-from primetime.core import deletion, host_knowledge, ssh, urgency
+from primetime.core import deletion, ssh
 from primetime.core.distributions import READ_RELEASE
 from primetime.core.errors import PrimetimeError
+from primetime.core.hosts import host_knowledge, urgency
 from primetime.core.paths import program_beside
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.ssh.logins import reason
-from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import scale_by_load
 from primetime.drivers.ssh import on_server, state_files, surveys
 from primetime.drivers.ssh.login import NO_LOGIN, Login, Server, config_for

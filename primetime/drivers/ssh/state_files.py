@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from primetime.core import fsync
+from primetime.core.filesystem import fsync
 
 
 def write(folder: str, files: dict[str, str]) -> None:

@@ -14,7 +14,8 @@ from concurrent.futures import FIRST_COMPLETED, wait
 from functools import cache
 from typing import Any, Generic, Protocol, TypeVar
 
-from primetime.core import host_knowledge, ssh, urgency
+from primetime.core import ssh
+from primetime.core.hosts import host_knowledge, urgency
 from primetime.core.ssh import logins as ssh_logins
 from primetime.core.waiting import pause, scale_by_load
 

@@ -15,9 +15,9 @@ from pathlib import Path
 from primetime.artifacts import debs
 from primetime.core.build_once import build_once
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import REPO, cache, program_beside
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.drivers.nspawn import commands, host_files, images, network
 from primetime.drivers.nspawn.images import Image
 

@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.messages.progress import Progress
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.drivers.nspawn.commands import UMASK, attempt
 from primetime.drivers.vagrant import machine_readable
 from primetime.drivers.vagrant.errors import error_of

@@ -19,8 +19,8 @@ from datetime import datetime
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from primetime.core import yaml_text
 from primetime.core.files import read_json, write_json
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import REPO, cache
 from primetime.drivers.nspawn import commands, state
 from primetime.drivers.nspawn.state import Network, modified_at

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 
-from primetime.core.job_calls import once_on_controller
+from primetime.core.processes.job_calls import once_on_controller
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.rolespec.dependencies import label

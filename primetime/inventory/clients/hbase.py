@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from contextlib import closing
 
+from primetime.data.storage.hbase.reading_client import ReadingHbase
 from primetime.inventory.availability import CONNECT_S
 from primetime.inventory.clients.answering import answering
 from primetime.inventory.model import Inventory
-from primetime.storage.hbase.reading_client import ReadingHbase
 
 
 def hbase_of(inventory: Inventory, timeout_s: float = 60, *, keep_silent: bool = False) -> ReadingHbase:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from primetime.core.job_calls import once_on_controller
+from primetime.core.processes.job_calls import once_on_controller
 from primetime.inventory.model import Inventory
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets

@@ -10,13 +10,13 @@ import redis
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError
-from primetime.core.job_calls import once_on_controller
+from primetime.core.processes.job_calls import once_on_controller
 from primetime.core.waiting import stretch
+from primetime.data.storage.counts.client import Login, connect, through_sentinels
 from primetime.inventory.clients import passwords
 from primetime.inventory.model import HostsDown, Inventory
 from primetime.inventory.records import member_record
 from primetime.rolespec.settings import value
-from primetime.storage.counts.client import Login, connect, through_sentinels
 from primetime.topology import NodeSpec
 
 SECRET: passwords.Name = "redis_controller"

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 from primetime.core import connections, program
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.job_calls import on_controller
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.messages.progress import Progress
+from primetime.core.processes.job_calls import on_controller
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.waiting import stretch
 from primetime.inventory.clients import passwords
 from primetime.inventory.clients.answering import answering, using

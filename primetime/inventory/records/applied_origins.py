@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from primetime.core.git_checkout import SHOWN_DIGITS
+from primetime.core.project_folder.git_checkout import SHOWN_DIGITS
 from primetime.inventory.records.checkout import Checkout, Origin, from_known_keys, unpack_origins
 from primetime.inventory.records.cluster_state import state_of
 from primetime.inventory.records.contents import ON, WHOLE_FILE

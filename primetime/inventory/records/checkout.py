@@ -14,8 +14,11 @@ from inspect import signature
 from pathlib import Path
 from typing import Any, TypeVar
 
-from primetime.core import confirmation, git_checkout, identity, yaml_text
+from primetime.core.guards import confirmation
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import REPO
+from primetime.core.project_folder import git_checkout
+from primetime.core.records import identity
 from primetime.inventory.records.contents import ALL_BRANCHES, FILE, KEY, ON, Commits, History, digest, topology_values
 from primetime.inventory.records.converge_inputs import list_inputs
 from primetime.inventory.records.file_versions import AppliedChange, Fate, digest_lines

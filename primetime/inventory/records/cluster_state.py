@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from primetime.core.history import Entry
+from primetime.core.records.history import Entry
 from primetime.providers import create_part
 from primetime.topology import Topology
 

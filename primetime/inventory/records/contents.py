@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from primetime.core import git_checkout
+from primetime.core.project_folder import git_checkout
 from primetime.drivers.ssh.revoked_keys import fingerprint, keys_in
 from primetime.topology import backups
 from primetime.topology.guarded_keys import GUARDED

@@ -11,9 +11,11 @@ from contextlib import suppress
 from pathlib import Path, PurePath
 from typing import Any
 
-from primetime.core import error_text, git_checkout, notices, yaml_text
+from primetime.core import error_text, notices
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import REPO, project
+from primetime.core.project_folder import git_checkout
 from primetime.core.version import VERSION
 from primetime.inventory import standing_notes
 from primetime.inventory.records.cluster_state import state_of

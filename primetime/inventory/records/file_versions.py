@@ -13,7 +13,7 @@ from difflib import SequenceMatcher
 from enum import Enum, auto
 from functools import cached_property
 
-from primetime.core import git_checkout
+from primetime.core.project_folder import git_checkout
 from primetime.inventory.records.contents import digest
 
 _MAX_RECORDED_BYTES = 50_000  # the lines of a larger file are not recorded

@@ -9,9 +9,10 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
-from primetime.core import error_text, identity, notices
-from primetime.core.confirmation import ACCEPT, Answer
+from primetime.core import error_text, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
+from primetime.core.guards.confirmation import ACCEPT, Answer
+from primetime.core.records import identity
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records.checkout import Origin, from_known_keys
 from primetime.inventory.records.cluster_state import ClusterState, state_of

@@ -9,9 +9,9 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from primetime.core import history
-from primetime.core.history import Entry
 from primetime.core.paths import home
+from primetime.core.records import history
+from primetime.core.records.history import Entry
 from primetime.inventory.records.cluster_state import state_of
 from primetime.topology import Topology
 

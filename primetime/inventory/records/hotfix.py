@@ -8,8 +8,8 @@ from dataclasses import replace
 
 import yaml
 
-from primetime.core import yaml_text
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing import yaml_text
 from primetime.drivers.ssh.revoked_keys import fingerprint, keys_in
 from primetime.inventory.records import review_wording
 from primetime.inventory.records.contents import KEY, PART, SHOW, key_of, topology_values

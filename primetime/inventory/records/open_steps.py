@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from primetime.core import host_knowledge, notices
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.core.hosts import host_knowledge
 from primetime.inventory.records import datanode_removal, member_record
 from primetime.topology import Topology
 from primetime.topology.membership import GROUPS

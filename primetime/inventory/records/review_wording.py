@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from primetime.core.git_checkout import SHOWN_DIGITS
+from primetime.core.project_folder.git_checkout import SHOWN_DIGITS
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records.applied_origins import COMMIT
 from primetime.inventory.records.checkout import Checkout, Origin

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from primetime.certificates import acme, dns
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.errors import (
     ClockWrong,

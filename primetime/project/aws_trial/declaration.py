@@ -13,8 +13,8 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from primetime.core import yaml_text
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import PROJECT_FILE, REPO, program_beside
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.providers.ec2.resources.existing import Aws

@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import CredentialsRefused, NotFound, PermissionMissing

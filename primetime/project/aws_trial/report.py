@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from primetime.core import html, version
-from primetime.core.verdict import Verdict
+from primetime.core.records.verdict import Verdict
 from primetime.drivers.aws import regions
 from primetime.project.aws_trial.declaration import LIFETIME
 from primetime.project.aws_trial.steps import Step

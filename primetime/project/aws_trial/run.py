@@ -7,9 +7,9 @@ from datetime import UTC, datetime
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Reporter
-from primetime.core.steps import ERROR, FAILED, OK, StepResult, proof, run_step
-from primetime.core.verdict import Verdict
+from primetime.core.messages.progress import Reporter
+from primetime.core.records.steps import ERROR, FAILED, OK, StepResult, proof, run_step
+from primetime.core.records.verdict import Verdict
 from primetime.drivers.aws.errors import AwsError
 from primetime.project.aws_trial import cleanup, declaration, report
 from primetime.project.aws_trial.declaration import LIFETIME, Scale

@@ -14,9 +14,9 @@ from typing import Any
 import yaml
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import PROJECT_VARIABLE, child_environment, home
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.call_log import CALL_LOG
 from primetime.project.aws_trial import declaration, operator_role

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from primetime.core.errors import Problem
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 from primetime.topology import backups
 from primetime.topology.parsing.yaml_source import Source
 

@@ -14,11 +14,13 @@ from pathlib import Path
 
 from primetime.artifacts import jar_pins
 from primetime.converge.project_code.mistakes import import_hint
-from primetime.core import distributions, inputs, project_file, project_modules
+from primetime.core import distributions
 from primetime.core.errors import PrimetimeError, Problem, UsageError
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.parsing import inputs
 from primetime.core.paths import PACKAGE, PROJECT_FILE, REPO, project, role_files
-from primetime.core.suggestions import suggestion
+from primetime.core.project_folder import project_file, project_modules
 from primetime.inventory import standing_notes
 from primetime.project.project_checks import aws_names, operation_calls, own_alerts, own_secrets, role_checks
 from primetime.project.role_matrix import hosts

@@ -21,7 +21,7 @@ def problems() -> Iterator[str]:
     """A sentence for each mistake in them."""
     if not files():
         return
-    from primetime.drills import feature
+    from primetime.shows.drills import feature
 
     for file in files():
         try:
@@ -34,7 +34,7 @@ def warnings(names: Iterable[str]) -> Iterator[str]:
     """A sentence for each valid drill that none of these topologies can run. It may be for one in another folder."""
     if not files():
         return
-    from primetime.drills import feature, preconditions
+    from primetime.shows.drills import feature, preconditions
 
     topologies = [load(name) for name in names]
     for file in files():

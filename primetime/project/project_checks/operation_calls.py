@@ -10,8 +10,8 @@ from types import ModuleType
 
 from primetime.core.errors import Problem
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import key_suggestion
 from primetime.core.paths import REPO, project
-from primetime.core.suggestions import key_suggestion
 from primetime.rolespec.built_in import BUILT_IN
 
 _PACKAGE = "pyinfra.operations"

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator
 from typing import get_args
 
 from primetime.core.errors import Problem
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 from primetime.rolespec.alerts import Alert, Severity, alerts_by_role
 from primetime.rolespec.built_in import BUILT_IN
 

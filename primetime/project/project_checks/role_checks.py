@@ -10,8 +10,8 @@ from pathlib import Path
 
 from primetime.core.errors import Problem, UsageError
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import REPO, project
-from primetime.core.suggestions import suggestion
 from primetime.rolespec import role_folders
 from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.role_settings import RoleSettings

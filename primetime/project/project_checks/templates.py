@@ -14,8 +14,8 @@ from jinja2 import meta, nodes
 
 from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.files import source_files
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import REPO, project, search_path
-from primetime.core.suggestions import suggestion
 from primetime.project.project_checks import secret_arguments
 from primetime.rolespec.settings import settings_classes
 

@@ -5,7 +5,7 @@ import subprocess
 
 from primetime.artifacts.programs import ProgramSet
 from primetime.core.errors import PrimetimeError
-from primetime.core.steps import FAILED, OK, StepResult
+from primetime.core.records.steps import FAILED, OK, StepResult
 from primetime.rolespec import alerts, promtool
 
 PROMTOOL = ProgramSet("promtool", (), {"promtool": "usr/bin/promtool"}, ("prometheus",))

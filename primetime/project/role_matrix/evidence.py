@@ -3,7 +3,7 @@
 import shlex
 from collections.abc import Sequence
 
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.paths import program_beside
 from primetime.drivers.nspawn.state import Network
 from primetime.project.role_matrix import secret_leaks

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from primetime.core.errors import UsageError
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import PACKAGE, REPO, role_files
-from primetime.core.suggestions import suggestion
 from primetime.rolespec import RoleSettings, role_folders, used_secrets
 from primetime.rolespec.built_in import BUILT_IN, is_built_in
 from primetime.rolespec.dependencies import daemons, has_no_service, label, needs

@@ -5,8 +5,8 @@ from collections import defaultdict
 from collections.abc import Sequence
 from xml.etree import ElementTree
 
-from primetime.core.masking import masked
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED, Step
+from primetime.core.messages.masking import masked
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step
 from primetime.project.role_matrix.case import Outcome
 from primetime.project.role_matrix.steps import JUNIT_TAGS, Suite
 from primetime.verify.result import Result

@@ -9,8 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from primetime import artifacts
-from primetime.core import file_lock
-from primetime.core.progress import Progress
+from primetime.core.filesystem import file_lock
+from primetime.core.messages.progress import Progress
 from primetime.drivers.nspawn import images, leftovers
 from primetime.drivers.nspawn.state import Network
 from primetime.project.role_matrix import case as one

@@ -16,8 +16,8 @@ from typing import Any, ClassVar
 from xml.etree import ElementTree
 
 from primetime.core.paths import RUN, child_environment
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult
 from primetime.drivers.nspawn import leftovers
 from primetime.rolespec import always_runs
 from primetime.rolespec.built_in import is_built_in

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 from primetime.core import notices
 from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import Problem, UsageError
-from primetime.core.progress import Reporter
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.progress import Reporter
+from primetime.core.messages.suggestions import suggestion
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.project.role_matrix import from_bundle, matrix

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from primetime.core.distributions import NEWEST
 from primetime.core.event import DRILL_SHOW
+from primetime.core.parsing.text_files import decoded
 from primetime.core.paths import PROJECT_FILE, REPO, project
-from primetime.core.project_file import default_topology
-from primetime.core.text_files import decoded
+from primetime.core.project_folder.project_file import default_topology
 from primetime.core.version import VERSION
 from primetime.project.scaffolds import editor_schema, filled, pipelines
 from primetime.project.upgrade_trial import local_copy

@@ -8,12 +8,12 @@ from primetime.certificates import own_authority
 from primetime.certificates.trust import Trust
 from primetime.core import connections
 from primetime.core.errors import PrimetimeError
+from primetime.data.storage.hbase import Hbase
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory import phones
 from primetime.project.upgrade_trial.local_copy import SHOW, Copy
-from primetime.rehearsal.probe import Entrance
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal.probe import Entrance
 from primetime.topology import NodeSpec, Topology
 
 GATEWAY = "hbase/thrift"

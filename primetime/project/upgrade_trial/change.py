@@ -13,9 +13,9 @@ import yaml
 
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import PROJECT_VARIABLE, REPO, cache, child_environment, project, search_path
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.project.git_history import Base
 from primetime.project.role_matrix.steps import LAST_LINES, THIS, Program
 from primetime.project.scaffolds.pipelines import REQUIREMENTS

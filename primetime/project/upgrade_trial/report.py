@@ -3,9 +3,9 @@
 from dataclasses import asdict, dataclass, replace
 from typing import Any
 
-from primetime.core import markdown
-from primetime.core.steps import ERROR, FAILED, OK, proof, worst
-from primetime.core.verdict import Verdict
+from primetime.core.messages import markdown
+from primetime.core.records.steps import ERROR, FAILED, OK, proof, worst
+from primetime.core.records.verdict import Verdict
 from primetime.project.role_matrix import junit
 from primetime.project.upgrade_trial.trial import Findings
 

@@ -14,9 +14,10 @@ import yaml
 from primetime.converge.removal.refusals import REPLICATED, holds_only_copy
 from primetime.core import waiting
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult, run_step
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult, run_step
+from primetime.data.storage.hbase import Hbase
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
 from primetime.project.role_matrix import evidence, matrix, steps
@@ -25,8 +26,7 @@ from primetime.project.role_matrix.steps import Cluster, Suite, run_command
 from primetime.project.upgrade_trial import addresses, services
 from primetime.project.upgrade_trial.change import Change
 from primetime.project.upgrade_trial.local_copy import SHOW, Copy
-from primetime.rehearsal.steady_phones import SteadyPhones
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal.steady_phones import SteadyPhones
 from primetime.topology import inventory_groups
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store

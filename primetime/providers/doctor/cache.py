@@ -5,7 +5,8 @@ from __future__ import annotations
 import shutil
 from collections.abc import Iterable
 
-from primetime.core import distributions, pip
+from primetime.core import distributions
+from primetime.core.downloads import pip
 from primetime.core.paths import page
 from primetime.drivers.nspawn import apt_sources
 from primetime.providers import downloads

@@ -13,8 +13,9 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from primetime.artifacts import KINDS, bundle
-from primetime.core import architectures, disk_space, distributions, error_text, program
+from primetime.core import architectures, distributions, error_text, program
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import disk_space
 from primetime.core.native import loops
 from primetime.core.paths import REPO, STATE, cache, home
 from primetime.drivers import vagrant

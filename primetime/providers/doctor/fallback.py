@@ -5,7 +5,7 @@ from __future__ import annotations
 import platform
 
 from primetime.core.paths import RUN, STATE
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.inventory.providers import remembered
 from primetime.providers.doctor import host
 from primetime.topology import Topology, as_processes, path_of

@@ -9,7 +9,8 @@ import os
 from collections.abc import Iterator
 from pathlib import Path
 
-from primetime.core import file_lock, program
+from primetime.core import program
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import cache
 from primetime.core.plurals import plural
 from primetime.drivers.nspawn import leftovers, machine

@@ -15,11 +15,11 @@ from pathlib import Path
 
 from primetime import artifacts
 from primetime.artifacts import jars, programs
-from primetime.core import launcher
-from primetime.core.download_errors import download_error
+from primetime.core.downloads.download_errors import download_error
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages import launcher
 from primetime.core.paths import cache, page
-from primetime.core.tool_environment import tool_environment
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.drivers.nspawn.apt_sources import KEYRING
 from primetime.drivers.nspawn.commands import require_linux
 from primetime.providers.doctor import host

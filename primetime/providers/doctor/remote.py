@@ -7,7 +7,7 @@ import shutil
 import time
 
 from primetime.artifacts import maven
-from primetime.core import disk_space
+from primetime.core.filesystem import disk_space
 from primetime.core.paths import REPO, cache
 from primetime.providers.doctor import checks, host, prerequisites
 from primetime.providers.doctor.checks import BROKEN, Finding

@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
 from primetime.core.waiting import attempts, wait_while
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import tagged

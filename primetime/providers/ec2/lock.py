@@ -15,10 +15,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 
-from primetime.core import identity
 from primetime.core.errors import PrimetimeError
-from primetime.core.refusals import Locked
-from primetime.core.subprocesses import is_running
+from primetime.core.guards.refusals import Locked
+from primetime.core.processes.subprocesses import is_running
+from primetime.core.records import identity
 from primetime.drivers.aws.ec2 import Ec2Driver, LaunchTemplate
 from primetime.drivers.aws.errors import AlreadyExists
 from primetime.drivers.aws.query_protocol import tags

@@ -1,4 +1,4 @@
-"""The calls to AWS that park a cluster, and its plan. Each call can be repeated. workflows/parking.py has the order."""
+"""The repeatable calls to AWS that park a cluster, and its plan. workflows/ec2/parking.py has the order."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.interruptions import PARKING, Interruption
-from primetime.core.progress import Progress
+from primetime.core.guards.interruptions import PARKING, Interruption
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.tags import OWNER
 from primetime.inventory import backup_places

@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 
 from primetime.core.errors import UsageError
-from primetime.core.refusals import Refusal
+from primetime.core.guards.refusals import Refusal
 from primetime.inventory.model import NoHostUp
 from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.state import BucketState

@@ -11,19 +11,18 @@ from pathlib import Path
 
 from libcloud.common.types import LibcloudError
 
-from primetime.core import interruptions, objections
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.guards import interruptions, objections
+from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress, Reporter
 from primetime.inventory import backup_keys, only_copies
 from primetime.inventory.model import Inventory
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.protection import deletion_refusal
 from primetime.inventory.records import extensions, guard_record
-from primetime.machines.maintenance import leaving_members
-from primetime.machines.maintenance.lost_data import ACTION
-from primetime.machines.plan_warnings import plan_warnings
+from primetime.maintenance import leaving_members
+from primetime.maintenance.lost_data import ACTION
 from primetime.providers.base import (
     Created,
     Deleted,
@@ -55,6 +54,7 @@ from primetime.providers.ec2.scaling import (
     show_extension,
     size_status,
 )
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.topology import Topology, app_entrance, cloud_of, inventory_groups
 from primetime.topology.ec2 import aws_endpoints

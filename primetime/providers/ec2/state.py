@@ -20,11 +20,11 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.serialization import load_pem_public_key
 from libcloud.storage.base import Container
 
-from primetime.core import history
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_bytes
-from primetime.core.history import Entry
 from primetime.core.paths import cache
+from primetime.core.records import history
+from primetime.core.records.history import Entry
 from primetime.drivers.aws.errors import NotFound
 from primetime.inventory.records.cluster_state import ClusterState
 from primetime.providers.ec2.hosts.ssh import private_key

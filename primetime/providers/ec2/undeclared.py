@@ -9,17 +9,18 @@ from functools import partial
 
 from primetime.converge.removal import record, store_ports
 from primetime.converge.removal.record import Record
-from primetime.core import notices, objections, ssh
+from primetime.core import notices, ssh
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.guards import objections
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.inventory import only_copies, unstarted
 from primetime.inventory.model import Inventory
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.records import datanode_removal
-from primetime.machines.maintenance import datanodes, handover, last_lines, leaving_members, retirement
-from primetime.machines.maintenance.lost_data import ACTION, LostData
-from primetime.machines.maintenance.peers import peers_of
+from primetime.maintenance import datanodes, handover, last_lines, leaving_members, retirement
+from primetime.maintenance.lost_data import ACTION, LostData
+from primetime.maintenance.peers import peers_of
 from primetime.providers.ec2 import kinds
 from primetime.providers.ec2.boot import golden_images, user_data
 from primetime.providers.ec2.hosts import live, moving_members

@@ -6,9 +6,10 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from primetime.core import interruptions, notices
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.guards import interruptions
+from primetime.core.messages.progress import Progress
 from primetime.drivers.aws.errors import CertificateRefused, NotInService, Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.providers.ec2 import generators, lock
@@ -117,7 +118,7 @@ def up(
             taken += builder.taken
     after_steps()
     if any(step.resource.kind == outdated_nodes.KIND for step in planned.plan.steps):
-        from primetime.machines.maintenance.replacement import replace_all
+        from primetime.maintenance.replacement import replace_all
         from primetime.providers.ec2.hosts.replacement import Ec2Machines  # imported late: they load Redis' client
 
         taken += len(replace_all(Ec2Machines(services, topology, progress), progress, before_replacing, purge))

@@ -16,9 +16,9 @@ from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.providers import existing_hosts
 from primetime.inventory.records import member_record
-from primetime.machines.maintenance import leaving_members
-from primetime.machines.maintenance.lost_data import LostData, recount_advice
-from primetime.machines.maintenance.peers import peers_of
+from primetime.maintenance import leaving_members
+from primetime.maintenance.lost_data import LostData, recount_advice
+from primetime.maintenance.peers import peers_of
 from primetime.rolespec.dependencies import has_no_service, label
 from primetime.rolespec.settings import data_dirs, settings_classes
 from primetime.topology import NodeSpec, Topology, advice, membership

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import yaml
 
-from primetime.core import files, yaml_text
+from primetime.core import files
 from primetime.core.errors import UsageError
+from primetime.core.parsing import yaml_text
 from primetime.core.paths import home
 from primetime.topology import Topology
 

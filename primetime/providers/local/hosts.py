@@ -10,17 +10,18 @@ from pathlib import Path
 from typing import Any, Protocol, cast, runtime_checkable
 
 from primetime import artifacts
-from primetime.core import distributions, interruptions
+from primetime.core import distributions
 from primetime.core.errors import NotAsDeclared
+from primetime.core.guards import interruptions
+from primetime.core.messages.progress import Progress
 from primetime.core.parallel import in_parallel
-from primetime.core.progress import Progress
 from primetime.drivers.base import MachineDriver, MakesMany, Prepares, Resizes
 from primetime.drivers.vagrant import containers
 from primetime.inventory import host_differences
 from primetime.inventory.host_data import heap_mb
 from primetime.inventory.providers import driver_for, existing_hosts
 from primetime.inventory.records import cluster_record, member_record
-from primetime.machines.local import expiry
+from primetime.providers.local import expiry
 from primetime.providers.local.locator import record_addresses
 from primetime.rolespec import local_packages
 from primetime.rolespec.settings import local_host_packages

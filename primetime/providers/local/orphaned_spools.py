@@ -13,13 +13,13 @@ from pathlib import Path
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ID_LENGTH
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import program_beside
-from primetime.core.progress import Progress
+from primetime.data.storage.spool.directory import HANDED_OVER, Spool
 from primetime.drivers.base import KeepsSpools
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for
 from primetime.rolespec.settings import from_data, settings_classes
-from primetime.storage.spool.directory import HANDED_OVER, Spool
 from primetime.topology import Topology
 
 AT_ONCE = 4  # foreign segments in a spool: the collector's own events take precedence

@@ -12,11 +12,12 @@ import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
-from primetime.core import files, git_checkout
+from primetime.core import files
 from primetime.core.deletion import mount_points
 from primetime.core.errors import PrimetimeError
+from primetime.core.guards.refusals import OtherCluster
 from primetime.core.paths import STATE, process_folder
-from primetime.core.refusals import OtherCluster
+from primetime.core.project_folder import git_checkout
 from primetime.core.version import VERSION, is_newer
 from primetime.inventory.providers import remembered, state_folder
 from primetime.providers.local import extra_collector

@@ -9,9 +9,9 @@ from collections.abc import Collection, Sequence
 from contextlib import AbstractContextManager, suppress
 
 from primetime.core.errors import NotAsDeclared, UsageError
-from primetime.core.interruptions import Interruption
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress, Reporter
 from primetime.drivers.nspawn import driver_lock, volumes
 from primetime.drivers.nspawn.state import Network
 from primetime.inventory import host_differences
@@ -19,7 +19,6 @@ from primetime.inventory.live import live
 from primetime.inventory.model import NoHostUp
 from primetime.inventory.needed_collectors import check_stored_key
 from primetime.inventory.providers import provider_of
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.base import (
     Created,
     Deleted,
@@ -32,6 +31,7 @@ from primetime.providers.base import (
 )
 from primetime.providers.driver_provider import ThisMachineProvider
 from primetime.providers.local import hosts, ownership
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import optional_groups
@@ -124,7 +124,7 @@ class LocalProvider(ThisMachineProvider):
                 f"{topology.name}: the hosts are up, but {', '.join(names)} must still move to {topology.image}",
                 hint=f"{topology.command('up', '--yes')} replaces one host at a time, and keeps its data",
             )
-        from primetime.machines.maintenance.replacement import replace_all
+        from primetime.maintenance.replacement import replace_all
         from primetime.providers.local.replacement import LocalMachines  # imported late: they load the converge
 
         def before_host() -> None:
@@ -185,7 +185,7 @@ class LocalProvider(ThisMachineProvider):
         prerequisites.require_root("down")
 
     def stop(self, progress: Progress) -> None:
-        from primetime.machines.maintenance import shutdown
+        from primetime.maintenance import shutdown
 
         with suppress(NoHostUp):  # only undeclared hosts run
             shutdown.stop_services(live(self.topology), progress)

@@ -7,14 +7,14 @@ from libcloud.compute.base import Node
 from primetime.converge import converge
 from primetime.converge.removal.record import Record
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress, prefixed
+from primetime.core.messages.progress import Progress, prefixed
 from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.inventory import host_differences
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.inventory.records import cluster_record
-from primetime.machines.maintenance.replacement import list_unkept
+from primetime.maintenance.replacement import list_unkept
 from primetime.providers.local import hosts
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.settings import data_dirs

@@ -10,9 +10,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from primetime.core import history, ssh
+from primetime.core import ssh
 from primetime.core.files import sync_folder, write_text
-from primetime.core.history import Entry
+from primetime.core.records import history
+from primetime.core.records.history import Entry
 from primetime.drivers.nspawn.state import Network
 from primetime.drivers.ssh import history as on_servers
 from primetime.inventory.providers import state_folder

@@ -7,10 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 
 from primetime.artifacts import jvm_class_archive, loops, programs
-from primetime.core import architectures, interruptions, notices
+from primetime.core import architectures, notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.interruptions import Interruption
-from primetime.core.progress import Progress
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.messages.progress import Progress
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.processes.node import SPOOL
 from primetime.inventory import lowered_limits

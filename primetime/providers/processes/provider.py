@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from primetime.core import launcher
 from primetime.core.errors import UsageError
+from primetime.core.messages import launcher
+from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress, Reporter
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.inventory.providers import remembered
-from primetime.machines.local import expiry
 from primetime.providers import doctor
 from primetime.providers.base import (
     Created,
@@ -25,7 +24,7 @@ from primetime.providers.base import (
     UpOptions,
 )
 from primetime.providers.driver_provider import ThisMachineProvider
-from primetime.providers.local import ownership
+from primetime.providers.local import expiry, ownership
 from primetime.providers.processes import nodes as process_nodes
 from primetime.topology import idle_settings, optional_groups, unapplied_settings
 from primetime.topology.processes import PROVIDER, limits

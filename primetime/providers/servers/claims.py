@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from primetime.core import confirmation, interruptions
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, joined
-from primetime.core.progress import Progress
+from primetime.core.guards import confirmation, interruptions
+from primetime.core.messages.progress import Progress
 from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.site import (
     FOREIGN,

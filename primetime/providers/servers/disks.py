@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from primetime.core import bind_mount
+from primetime.core.filesystem import bind_mount
 from primetime.core.paths import page
 from primetime.providers.doctor.checks import BROKEN, WARNING, Finding
 from primetime.providers.servers.subject import Subject

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Any
 
-from primetime.core import host_knowledge
 from primetime.core.errors import UsageError
+from primetime.core.hosts import host_knowledge
 from primetime.drivers.ssh import site
 from primetime.drivers.ssh.login import config_for
 from primetime.inventory import early_logins

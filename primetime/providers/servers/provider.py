@@ -7,11 +7,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import deletion, notices, objections
+from primetime.core import deletion, notices
 from primetime.core.architectures import MACHINES
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.guards import objections
+from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress, Reporter
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.on_server import Release
 from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, ReachedServer, Site, recorded_servers
@@ -54,8 +55,8 @@ class ServersProvider(DriverProvider):
         return super().status(lambda _: None)
 
     def plan(self, options: PlanOptions) -> Plan:
-        from primetime.machines.plan_warnings import plan_warnings
         from primetime.providers.local import changes
+        from primetime.providers.plan_warnings import plan_warnings
         from primetime.providers.servers import claims, effects
 
         topology = self.topology
@@ -155,7 +156,7 @@ class ServersProvider(DriverProvider):
         return self._release(servers, None, options.purge, reporter)
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
-        from primetime.machines.maintenance.lost_data import ACTION
+        from primetime.maintenance.lost_data import ACTION
         from primetime.providers.decommission import leave  # imported late: it loads HBase's clients
 
         topology = self.topology

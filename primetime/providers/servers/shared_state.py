@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from primetime.core import host_knowledge
+from primetime.core.hosts import host_knowledge
 from primetime.drivers.ssh import history
 from primetime.drivers.ssh.site import share_records
 from primetime.inventory.records import app_release

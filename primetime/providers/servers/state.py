@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.history import Entry
+from primetime.core.records.history import Entry
 from primetime.drivers.ssh import history as on_servers
 from primetime.drivers.ssh import releases
 from primetime.drivers.ssh.login import folder_of

@@ -20,9 +20,9 @@ from hashlib import sha256
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
-from primetime.core.subprocesses import dies_with_parent
-from primetime.core.tool_environment import tool_environment
+from primetime.core.messages.progress import Progress
+from primetime.core.processes.subprocesses import dies_with_parent
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.drivers.nspawn import commands
 from primetime.drivers.vagrant import boxes, containers
 from primetime.providers.ec2.boot import image_cleanup

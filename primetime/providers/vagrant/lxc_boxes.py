@@ -22,9 +22,10 @@ from primetime import artifacts
 from primetime.artifacts import jvm_class_archive
 from primetime.converge import converge
 from primetime.converge.facts.commands import requests_file
-from primetime.core import ssh, yaml_text
+from primetime.core import ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
+from primetime.core.parsing import yaml_text
 from primetime.drivers.nspawn import network
 from primetime.drivers.nspawn.state import Network
 from primetime.drivers.vagrant import boxes, project

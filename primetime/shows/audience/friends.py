@@ -7,13 +7,13 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, BinaryIO, NamedTuple
 
-from primetime.backup.imported import drop_forgotten_friends
 from primetime.core.errors import UsageError
+from primetime.core.messages.progress import SILENT, Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import SILENT, Progress
-from primetime.shows import csv_files
-from primetime.shows.csv_files import cell, describe_column
-from primetime.shows.csv_text import Row
+from primetime.data.backup.imported import drop_forgotten_friends
+from primetime.shows.spreadsheets import csv_files
+from primetime.shows.spreadsheets.csv_files import cell, describe_column
+from primetime.shows.spreadsheets.csv_text import Row
 
 if TYPE_CHECKING:
     import psycopg

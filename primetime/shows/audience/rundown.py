@@ -18,11 +18,11 @@ from typing import BinaryIO, NamedTuple
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS
 from primetime.core.terminal.visible import DIRECTION_MARKS
-from primetime.shows import csv_files
 from primetime.shows.audience import rundown_columns, times
 from primetime.shows.audience.rundown_columns import DURATION, END, START, TITLE, Columns
 from primetime.shows.audience.times import HOURS_MINUTES, MINUTES_SECONDS, UNITS, Time
-from primetime.shows.csv_text import Row
+from primetime.shows.spreadsheets import csv_files
+from primetime.shows.spreadsheets.csv_text import Row
 
 DAY_S = 86_400
 MAX_ROWS = 100_000  # more than one for each second of the longest show

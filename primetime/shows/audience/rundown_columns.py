@@ -10,8 +10,8 @@ from itertools import pairwise, product
 from primetime.core.errors import UsageError
 from primetime.shows.audience import times
 from primetime.shows.audience.times import HOURS_MINUTES, MINUTES_SECONDS, UNITS
-from primetime.shows.csv_files import cell, describe_column, words
-from primetime.shows.csv_text import Row
+from primetime.shows.spreadsheets.csv_files import cell, describe_column, words
+from primetime.shows.spreadsheets.csv_text import Row
 
 START = "start"
 DURATION = "duration"

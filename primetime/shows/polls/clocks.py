@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 import redis
 
-from primetime.core import http_client, job_calls
+from primetime.core import http_client
+from primetime.core.processes import job_calls
 
 TOLERANCE_MS = 500
 RESPONSE_S = 1.5

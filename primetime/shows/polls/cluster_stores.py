@@ -7,14 +7,14 @@ from contextlib import closing, contextmanager, suppress
 from functools import partial
 
 from primetime.core.errors import UsageError
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable, admin
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import Poll
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.model import Inventory
 from primetime.shows.polls.stores import HBASE, Stores
-from primetime.shows.vote_results import spec_of
-from primetime.storage.hbase import Hbase, HbaseUnavailable, admin
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import Poll
+from primetime.shows.polls.vote_results import spec_of
 from primetime.topology import Topology
 from primetime.topology.shows import series
 

@@ -10,15 +10,15 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from primetime.shows.polls.ballots import IsOpen, Part, Scan
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.hbase.encoding import Period
+from primetime.data.storage.polls.records import Poll
+from primetime.data.storage.polls.tally import EARLY, FaultyVotes
 from primetime.shows.polls.clocks import TOLERANCE_MS
-from primetime.shows.polls.completeness import periods_with_votes
-from primetime.shows.polls.counting import Count, mistakes, other_broadcasts
+from primetime.shows.polls.count.ballots import IsOpen, Part, Scan
+from primetime.shows.polls.count.completeness import periods_with_votes
+from primetime.shows.polls.count.counting import Count, mistakes, other_broadcasts
 from primetime.shows.polls.times import format_length, start_of_recent
-from primetime.storage.hbase import Hbase
-from primetime.storage.hbase.encoding import Period
-from primetime.storage.polls.records import Poll
-from primetime.storage.polls.tally import EARLY, FaultyVotes
 from primetime.topology.shows.schedule import Broadcast
 
 UNVERIFIED = "unverified"

@@ -7,13 +7,14 @@ from datetime import UTC, tzinfo
 
 import msgspec
 
-from primetime.core import identity, program
+from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
+from primetime.core.records import identity
+from primetime.data.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.shows.polls.times import format_time
-from primetime.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
 
 
 @dataclass(frozen=True)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import redis
 
-from primetime.core import count_gaps
 from primetime.core.errors import PrimetimeError
+from primetime.core.shows import count_gaps
+from primetime.data.storage.counts import basis, catch_up
+from primetime.data.storage.polls.records import Poll
 from primetime.shows.polls.stores import Stores
-from primetime.storage.counts import basis, catch_up
-from primetime.storage.polls.records import Poll
 
 CATCH_UP_TIMEOUT_S = 5.0  # for HBase to store what Redis had counted
 

@@ -9,19 +9,19 @@ from typing import NamedTuple
 
 import redis
 
-from primetime.core.confirmation import YES
 from primetime.core.errors import PrimetimeError
+from primetime.core.guards.confirmation import YES
 from primetime.core.paths import page
 from primetime.core.plurals import plural
+from primetime.data.storage.polls.records import OPENED, Poll, parse_polls
+from primetime.data.storage.polls.tally import FaultyVotes, Tally
 from primetime.shows.polls import live_counts
-from primetime.shows.polls.ballots import Sample, Scan, by_voter
-from primetime.shows.polls.counting import sample_faulty
+from primetime.shows.polls.count.ballots import Sample, Scan, by_voter
+from primetime.shows.polls.count.counting import sample_faulty
 from primetime.shows.polls.doubts import by_choice
 from primetime.shows.polls.lifecycle import Order, window_after
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.shows.polls.times import format_length, format_time, start_of_recent
-from primetime.storage.polls.records import OPENED, Poll, parse_polls
-from primetime.storage.polls.tally import FaultyVotes, Tally
 from primetime.topology.shows.schedule import Broadcast
 
 SAMPLE = Sample(events=10_000, seconds=2.0)  # a closing must not take as long as a count

@@ -5,10 +5,11 @@ from __future__ import annotations
 import secrets
 from hashlib import sha256
 
-from primetime.core import identity, notices
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared
+from primetime.core.records import identity
+from primetime.data.storage.polls.records import REVOKED, TOKEN, parse_tokens, record
 from primetime.shows.polls.stores import HBASE, Stores
-from primetime.storage.polls.records import REVOKED, TOKEN, parse_tokens, record
 from primetime.topology import Topology
 
 
@@ -31,8 +32,8 @@ def revoke_all(stores: Stores) -> int:
 
 def keep_out_of_restores(topology: Topology, stores: Stores) -> None:
     """Record the revocations like erasures, on this machine and with the backups. Warns of a place that lacks them."""
-    from primetime.backup.polls import revocations  # imported late: other actions on polls must start quickly
-    from primetime.shows import erasure_records
+    from primetime.data.backup.polls import revocations  # imported late: other actions on polls must start quickly
+    from primetime.shows.erasure import erasure_records
 
     if (revoked := revocations(stores.records)).tokens:
         hbase = None if HBASE in stores.failures else stores.hbase

@@ -11,17 +11,18 @@ import msgspec
 
 from primetime.core import program
 from primetime.core.event import DIGEST_LENGTH
-from primetime.core.verdict import Verdict
-from primetime.ledger.shipped import ShippingCheck
-from primetime.shows.polls import doubts, live_counts, receivers
+from primetime.core.records.verdict import Verdict
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import REHEARSED, RESULT, FinalResult, Poll, parse_polls
+from primetime.data.storage.polls.tally import KINDS, FaultyVotes, Tally
+from primetime.shows.ledger.shipped import ShippingCheck
+from primetime.shows.polls import doubts, live_counts
 from primetime.shows.polls.clocks import Clocks
-from primetime.shows.polls.completeness import count_and_compare, count_so_far
-from primetime.shows.polls.counting import Count
+from primetime.shows.polls.count import receivers
+from primetime.shows.polls.count.completeness import count_and_compare, count_so_far
+from primetime.shows.polls.count.counting import Count
 from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
 from primetime.shows.polls.times import format_time, utc
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import REHEARSED, RESULT, FinalResult, Poll, parse_polls
-from primetime.storage.polls.tally import KINDS, FaultyVotes, Tally
 
 LARGE_POLL_EVENTS = 250_000  # about 80 MB of a RegionServer's memory; fewer are not worth a file for each region
 AS_COUNTED = "--as-counted"

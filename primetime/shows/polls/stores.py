@@ -13,9 +13,9 @@ import redis
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.poll_spec import PollSpec
-from primetime.storage.hbase import Hbase
-from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.polls.records import (
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.polls import in_hbase, in_redis
+from primetime.data.storage.polls.records import (
     CLOSED,
     OPENED,
     REVISION,

@@ -9,11 +9,11 @@ from typing import NamedTuple
 import msgspec
 
 from primetime.core import http_client
-from primetime.core.job_calls import on_controller
+from primetime.core.processes.job_calls import on_controller
+from primetime.data.storage.polls.records import Window
 from primetime.inventory.model import Inventory
 from primetime.shows.polls.doubts import DELAYED, Doubt
 from primetime.shows.polls.times import format_length
-from primetime.storage.polls.records import Window
 from primetime.topology.flows import stream_of
 
 RESPONSE_S = 5.0

@@ -7,8 +7,8 @@ from datetime import UTC, datetime, time, timedelta, tzinfo
 from zoneinfo import ZoneInfo
 
 from primetime.core.errors import Problem, UsageError
-from primetime.core.quantities import seconds
-from primetime.storage.polls.records import Poll
+from primetime.core.parsing.quantities import seconds
+from primetime.data.storage.polls.records import Poll
 from primetime.topology import Topology
 from primetime.topology.shows import series
 from primetime.topology.shows.schedule import Broadcast, broadcasts

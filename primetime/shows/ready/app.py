@@ -15,11 +15,11 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
-from primetime.rehearsal import probe
 from primetime.shows.ready import calendar, entrance
 from primetime.shows.ready.declared import Occasion, Web
 from primetime.shows.ready.gauges import Gauges
 from primetime.shows.ready.result import NotApplicable, NotChecked, Warned, listed
+from primetime.shows.rehearsal import probe
 
 _SERVING = 'haproxy_backend_status{job="app_web",proxy="app",state="UP"} == 1'
 

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.poll_spec import most_votes
-from primetime.core.suggestions import suggestion
 from primetime.inventory import needed_collectors, phones
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.rolespec import alerts
 from primetime.rolespec.settings import value
 from primetime.topology import (

@@ -19,10 +19,10 @@ from primetime.core.errors import PrimetimeError, Problem
 from primetime.core.paths import page
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
-from primetime.rehearsal import probe, show_names
 from primetime.rolespec.dependencies import WAY_TO_STORE
 from primetime.shows.ready.declared import Occasion
 from primetime.shows.ready.result import Check, NotApplicable, NotChecked, Warned, listed
+from primetime.shows.rehearsal import probe, show_names
 from primetime.topology.shows import crowds
 
 EVENTS = 100  # for each public address

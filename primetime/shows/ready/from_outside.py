@@ -7,20 +7,19 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cache, cached_property, partial
 
-from primetime.backup import drills, manifest
 from primetime.converge import converge
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
+from primetime.data.backup import drills, manifest
 from primetime.inventory import backup_places, phones
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import SILENT, HostsDown, Inventory
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.providers.base import CloudAccount, provider_for
-from primetime.rehearsal import probe
 from primetime.shows.polls.stores import HBASE, REDIS
 from primetime.shows.ready import app, calendar, safeguards, services, trial
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
@@ -39,6 +38,7 @@ from primetime.shows.ready.result import (
     skipped,
 )
 from primetime.shows.ready.secrets import check_secrets
+from primetime.shows.rehearsal import probe
 from primetime.topology import Topology
 from primetime.verify import drift
 

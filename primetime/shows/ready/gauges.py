@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import PurePosixPath
 
-from primetime.backup import drills
-from primetime.backup.scheduled import SUCCESS
 from primetime.core.errors import PrimetimeError
+from primetime.core.parsing.quantities import age
 from primetime.core.paths import page
 from primetime.core.plurals import plural
-from primetime.core.quantities import age
 from primetime.core.waiting import wait_for
+from primetime.data.backup import drills
+from primetime.data.backup.scheduled import SUCCESS
 from primetime.rolespec.alerts import SPOOL_SHARE, UNLESS_UNBALANCED
 from primetime.rolespec.dependencies import label
 from primetime.rolespec.incidents import MEMBER, PUBLIC

@@ -6,7 +6,7 @@ import re
 from dataclasses import replace
 
 from primetime.core import html, paths
-from primetime.core.brand import Brand
+from primetime.core.shows.brand import Brand
 from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, TITLES, Readiness
 
 _SECTIONS = {"Must be fixed": FAILED, "Warnings: not checked": NOT_CHECKED, "Passed": PASSED}

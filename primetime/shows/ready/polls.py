@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import closing
 
+from primetime.data.storage.polls.records import AUTHENTICATING
 from primetime.inventory import phones
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
@@ -14,7 +15,6 @@ from primetime.shows.polls.stores import NoStore, Stores
 from primetime.shows.polls.times import zone_of
 from primetime.shows.ready.result import NotApplicable, NotChecked, Warned
 from primetime.shows.ready.services import RESPONSE_TIMEOUT_S
-from primetime.storage.polls.records import AUTHENTICATING
 
 
 def list_polls(inventory: Inventory, show: str) -> str:

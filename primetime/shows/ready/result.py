@@ -9,9 +9,9 @@ from zoneinfo import ZoneInfo
 
 from primetime.core import error_text
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.plurals import plural
-from primetime.core.verdict import Outcome, Verdict
+from primetime.core.records.verdict import Outcome, Verdict
 from primetime.shows.ready.descriptions import CHECKS
 from primetime.topology.shows.schedule import Broadcast
 

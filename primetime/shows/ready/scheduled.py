@@ -20,17 +20,18 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from primetime.certificates import serving
 from primetime.certificates.trust import Trust
-from primetime.core import files, journal, notices, program
+from primetime.core import files, notices, program
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages import journal
+from primetime.data.storage.hbase import Hbase
 from primetime.inventory import phones
-from primetime.machines.notifications import Alertmanager
-from primetime.rehearsal import probe
+from primetime.maintenance.notifications import Alertmanager
 from primetime.shows.ready import app, calendar, safeguards, trial
 from primetime.shows.ready.declared import Declared, Occasion
 from primetime.shows.ready.entrance import Address, Way
 from primetime.shows.ready.gauges import Gauges, Latest
 from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, Check, NotChecked, Readiness, run_checks, skipped
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal import probe
 from primetime.topology.notify import CHANGE
 from primetime.topology.shows.schedule import Broadcast, broadcasts
 

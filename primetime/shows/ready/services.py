@@ -10,21 +10,21 @@ import redis
 from primetime.core import http_client
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import rows_of_show
+from primetime.core.messages.progress import Progress
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
-from primetime.core.verdict import Verdict
+from primetime.core.records.verdict import Verdict
 from primetime.core.waiting import attempts, stretch
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.segment_stream import POSITION
+from primetime.data.storage.tables import probe
+from primetime.data.storage.tables.slices import SMALL_SCANS, read_slices
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of, translate_redis_errors
 from primetime.inventory.model import Inventory
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
-from primetime.ledger import check, spool_survey
+from primetime.shows.ledger import check, spool_survey
 from primetime.shows.ready.result import NotApplicable, NotChecked, NotProved, listed
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.segment_stream import POSITION
-from primetime.storage.tables import probe
-from primetime.storage.tables.slices import SMALL_SCANS, read_slices
 
 RESPONSE_TIMEOUT_S = 10.0
 POLL_S = 0.2

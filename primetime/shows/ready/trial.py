@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import page
-from primetime.machines.notifications import Trial
+from primetime.maintenance.notifications import Trial
 from primetime.shows.ready.declared import Occasion
 from primetime.shows.ready.result import NotChecked, listed
 

@@ -10,24 +10,25 @@ from pathlib import Path
 
 import redis
 
-from primetime.core import notices, run_log
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
+from primetime.core.records import run_log
+from primetime.data.storage.polls.records import Poll
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.jobs.marker import REDIS_GROUPS, beside_data
-from primetime.ledger import check
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.rolespec.settings import value
-from primetime.shows.empty_show import explain_empty_show, warn_of_empty_show
+from primetime.shows.events.empty_show import explain_empty_show, warn_of_empty_show
+from primetime.shows.ledger import check
 from primetime.shows.polls.stores import HBASE, NoStore, Stores
+from primetime.shows.polls.vote_results import results
 from primetime.shows.report import polls, stored, time_range
 from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.summary import ReportData, certificates, size, summarise_rehearsal, watch
-from primetime.shows.vote_results import results
-from primetime.storage.polls.records import Poll
 from primetime.topology import Topology
 from primetime.topology.shows import series
 from primetime.topology.shows.capacity import Load

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from primetime.core import html, program
+from primetime.core.records.verdict import Verdict
 from primetime.core.texts import ENGLISH, Texts
-from primetime.core.verdict import Verdict
 from primetime.shows.report import chart
 from primetime.shows.report.summary import ReportData
 

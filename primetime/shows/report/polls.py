@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from primetime.shows.polls.completeness import periods_with_votes
-from primetime.shows.polls.counting import Count
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.polls.records import Mark, Poll, parse_polls
+from primetime.shows.polls.count.completeness import periods_with_votes
+from primetime.shows.polls.count.counting import Count
 from primetime.shows.polls.stores import HBASE, Stores
-from primetime.shows.vote_results import Result, spec_of
-from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import Mark, Poll, parse_polls
+from primetime.shows.polls.vote_results import Result, spec_of
 from primetime.topology import Topology
 
 Period = tuple[int | None, int | None]  # from and until, in epoch ms

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from primetime.core.verdict import Verdict
-from primetime.ledger.report import Report
-from primetime.ledger.stored_events import Comparison
+from primetime.core.records.verdict import Verdict
+from primetime.shows.ledger.report import Report
+from primetime.shows.ledger.stored_events import Comparison
 
 
 @dataclass(frozen=True)

@@ -11,23 +11,23 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from string import Template
 
-from primetime.core.brand import Brand
 from primetime.core.errors import PrimetimeError
-from primetime.core.run_log import Run
+from primetime.core.records.run_log import Run
+from primetime.core.shows.brand import Brand
 from primetime.core.texts import ENGLISH
 from primetime.logs.query import command_line
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.certificate_page import Curve, of_burst
-from primetime.rehearsal.record import Record
 from primetime.rolespec import alerts
 from primetime.rolespec.dependencies import label
+from primetime.shows.polls.vote_results import Result
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate_page import Curve, of_burst
+from primetime.shows.rehearsal.record import Record
 from primetime.shows.report import clients
 from primetime.shows.report.chart import Chart, chart
 from primetime.shows.report.prometheus import Prometheus, Series, step_s
 from primetime.shows.report.stored import Totals
 from primetime.shows.report.time_range import Window, start_of
 from primetime.shows.report.timeline import Mark, find_marks
-from primetime.shows.vote_results import Result
 from primetime.topology import Topology
 from primetime.topology.shows.capacity import Capacity, Load, capacity
 

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 
 from primetime.core.errors import UsageError
 from primetime.core.texts import ENGLISH, Texts
-from primetime.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate import Certificate
 from primetime.topology.shows.schedule import Broadcast
 
 # around rehearsals: for the arrival of events, and for their processing

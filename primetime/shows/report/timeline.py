@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from itertools import groupby, pairwise
 
-from primetime.core.run_log import Run
+from primetime.core.records.run_log import Run
 from primetime.core.texts import Texts
 from primetime.shows.report.prometheus import Prometheus, Series
 from primetime.shows.report.time_range import Window

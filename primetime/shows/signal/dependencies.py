@@ -13,9 +13,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from primetime.core.build_once import build_once
+from primetime.core.downloads.pip import run_pip
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO, cache
-from primetime.core.pip import run_pip
 from primetime.providers.doctor import prerequisites
 
 LOCK = REPO / "requirements" / "signal.lock"

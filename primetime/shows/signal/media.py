@@ -18,10 +18,10 @@ import numpy as np
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import MAX_POS_MS
-from primetime.core.outputs import mode as output_mode
-from primetime.core.outputs import try_chmod
+from primetime.core.filesystem.outputs import mode as output_mode
+from primetime.core.filesystem.outputs import try_chmod
 from primetime.core.plurals import plural
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.shows.signal import decoder
 from primetime.shows.signal.code import MIN_RATE
 from primetime.shows.signal.marker import Marker

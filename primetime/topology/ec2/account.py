@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from primetime.core.errors import Problem
-from primetime.core.quantities import kind
+from primetime.core.parsing.quantities import kind
 from primetime.topology.parsing import values
 from primetime.topology.parsing.values import Place
 

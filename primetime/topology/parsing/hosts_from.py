@@ -21,11 +21,12 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from primetime.core import error_text, files, inputs
+from primetime.core import error_text, files
 from primetime.core.errors import Problem, UsageError
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.parsing import inputs
+from primetime.core.parsing.quantities import kind
 from primetime.core.paths import child_environment
-from primetime.core.quantities import kind
-from primetime.core.suggestions import suggestion
 from primetime.core.waiting import stretch
 from primetime.drivers.ssh.login import Server
 from primetime.topology.parsing.values import unknown_keys

@@ -14,9 +14,9 @@ from typing import Any
 
 import yaml
 
-from primetime.core import inputs, yaml_text
 from primetime.core.errors import Problem, UsageError, joined
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.parsing import inputs, yaml_text
 from primetime.topology import app_names, flows
 from primetime.topology.parsing import hosts_from, keys, local_shape, shared_roles, yaml_source
 from primetime.topology.parsing.values import NONE

@@ -8,7 +8,7 @@ from typing import Any
 
 from primetime.core.distributions import DISTRIBUTIONS
 from primetime.core.errors import Problem
-from primetime.core.quantities import kind
+from primetime.core.parsing.quantities import kind
 from primetime.drivers.aws.regions import REGION
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.topology import app, audiences, backups, brand, flows, notify, operators, servers

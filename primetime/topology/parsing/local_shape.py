@@ -15,7 +15,8 @@ from typing import Any
 
 import yaml
 
-from primetime.core import distributions, yaml_text
+from primetime.core import distributions
+from primetime.core.parsing import yaml_text
 from primetime.drivers.nspawn.images import RELEASES
 from primetime.rolespec import group_files, heap
 from primetime.rolespec.built_in import is_built_in

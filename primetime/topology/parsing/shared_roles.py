@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import yaml
 
-from primetime.core import yaml_text
+from primetime.core.parsing import yaml_text
 from primetime.topology.parsing.yaml_source import Source
 
 KEY = "roles"

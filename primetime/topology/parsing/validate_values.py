@@ -9,9 +9,9 @@ from ipaddress import AddressValueError, IPv4Address, IPv4Network, NetmaskValueE
 from typing import Any
 
 from primetime.core.errors import Problem, prefixed
+from primetime.core.messages.suggestions import key_suggestion
+from primetime.core.parsing.quantities import kind
 from primetime.core.plurals import plural
-from primetime.core.quantities import kind
-from primetime.core.suggestions import key_suggestion
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.vagrant import PROVIDERS as VAGRANT_PROVIDERS
 from primetime.rolespec import role_folders

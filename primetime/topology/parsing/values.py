@@ -12,8 +12,8 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from primetime.core.errors import Problem, UsageError
-from primetime.core.quantities import kind, seconds
-from primetime.core.suggestions import key_suggestion, meant_keys
+from primetime.core.messages.suggestions import key_suggestion, meant_keys
+from primetime.core.parsing.quantities import kind, seconds
 from primetime.core.terminal.visible import is_line_of_text
 from primetime.topology.parsing.yaml_source import Source
 

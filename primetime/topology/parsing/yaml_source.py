@@ -11,9 +11,10 @@ from typing import Any
 
 import yaml
 
-from primetime.core import notices, yaml_text
+from primetime.core import notices
 from primetime.core.errors import Problem, UsageError, joined, prefixed
-from primetime.core.text_files import read_text
+from primetime.core.parsing import yaml_text
+from primetime.core.parsing.text_files import read_text
 from primetime.topology.parsing import yaml_traps
 
 _MERGE = "tag:yaml.org,2002:merge"

@@ -7,8 +7,8 @@ from functools import lru_cache
 
 import yaml
 
-from primetime.core import yaml_text
 from primetime.core.errors import Problem
+from primetime.core.parsing import yaml_text
 
 _INT = "tag:yaml.org,2002:int"
 _ODD_SPACE = re.compile("[\u00a0\u2000-\u200b\u202f\u205f\u3000\ufeff]")

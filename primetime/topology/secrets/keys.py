@@ -11,7 +11,7 @@ from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
-from primetime.core.text_files import decoded
+from primetime.core.parsing.text_files import decoded
 
 VARIABLE = "PRIMETIME_SECRET_KEY"
 

@@ -17,8 +17,8 @@ from typing import ClassVar
 
 from cryptography.fernet import Fernet, InvalidToken, MultiFernet
 
-from primetime.core import host_knowledge
 from primetime.core.errors import PrimetimeError
+from primetime.core.hosts import host_knowledge
 from primetime.drivers.ssh import state_files
 from primetime.drivers.ssh.site import SECRETS_FOLDER, UNREACHABLE, ReachedServer, Site, in_parallel
 from primetime.topology.secrets import keys

@@ -7,7 +7,7 @@ from collections.abc import Collection
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
 

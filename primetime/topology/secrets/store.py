@@ -15,9 +15,10 @@ from typing import TYPE_CHECKING, ClassVar
 
 import yaml
 
-from primetime.core import file_lock, yaml_text
 from primetime.core.errors import PrimetimeError
 from primetime.core.files import write_text
+from primetime.core.filesystem import file_lock
+from primetime.core.parsing import yaml_text
 from primetime.topology.secrets import keys
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.value import Value

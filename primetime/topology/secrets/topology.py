@@ -9,8 +9,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from primetime.core.errors import PrimetimeError, Problem, UsageError, joined
+from primetime.core.messages.suggestions import suggestion
 from primetime.core.paths import home
-from primetime.core.suggestions import suggestion
 from primetime.rolespec import used_secrets
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.secret import Secret

@@ -6,7 +6,7 @@ import hashlib
 import sys
 from contextvars import ContextVar
 
-from primetime.core.masking import conceal
+from primetime.core.messages.masking import conceal
 
 formatted_names: set[str] = set()  # of the secrets that this process has turned into `<secret NAME>`
 formatting_lines: set[tuple[str, int, str]] = set()  # (file, line, secret) of the code that has done so

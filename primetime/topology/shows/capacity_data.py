@@ -24,7 +24,7 @@ FIGURES = {
     "store_updates": Figure(145_141, "updates/s of a RegionServer", "2026-11-21", BUSY, ROWKEY),
     "stored_bytes": Figure(227, "bytes of 150-byte events", "2026-11-21", BUSY, ROWKEY),
     # the maximum: 150 bytes, a newline, and a record's header for each event
-    "spool_bytes": Figure(190, "bytes of 150-byte events", "2026-11-24", "-", "storage/spool/FORMAT.md"),
+    "spool_bytes": Figure(190, "bytes of 150-byte events", "2026-11-24", "-", "data/storage/spool/FORMAT.md"),
 }
 TOKEN_COST = 1.45  # CPU of a browser's vote with its own token, to that of a bare vote: bench/tokens
 CHEAPEST_KEY = "ECDSA P-256"

@@ -12,8 +12,8 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from primetime.core import notices
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.event import SHOW
-from primetime.core.quantities import Ambiguous, count, kind, seconds, span
-from primetime.core.recurrence import instants
+from primetime.core.parsing.quantities import Ambiguous, count, kind, seconds, span
+from primetime.core.shows.recurrence import instants
 from primetime.topology.parsing import values
 from primetime.topology.parsing.values import Place, Value
 from primetime.topology.parsing.yaml_source import Source

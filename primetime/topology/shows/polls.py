@@ -13,9 +13,9 @@ from typing import Any
 
 from primetime.core import notices
 from primetime.core.errors import Problem
+from primetime.core.parsing.quantities import kind
 from primetime.core.plurals import plural
 from primetime.core.poll_spec import MAX_VOTES_PER_VIEWER, SECRET, VISIBILITIES, PollSpec
-from primetime.core.quantities import kind
 from primetime.topology.parsing.yaml_source import Source
 
 MAX_CHOICES, MAX_LETTERS = 40, 64  # limited by the space on a screen

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
-from primetime.core.recurrence import broadcast_name, instants
+from primetime.core.shows.recurrence import broadcast_name, instants
 from primetime.topology.shows.declared_shows import Show
 
 YEAR = timedelta(days=366)  # a series may skip dates, but not for longer

@@ -13,9 +13,9 @@ from datetime import UTC, date, datetime, timedelta
 from primetime.core import notices
 from primetime.core.errors import UsageError
 from primetime.core.event import DRILL_SHOW, SHOW
-from primetime.core.latest_shows import DATED, CalendarEntry
-from primetime.core.recurrence import broadcast_name
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
+from primetime.core.shows.latest_shows import DATED, CalendarEntry
+from primetime.core.shows.recurrence import broadcast_name
 from primetime.topology import Topology
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.schedule import Broadcast, broadcasts, extended_end

@@ -7,7 +7,7 @@ from functools import cache
 from importlib.resources import files
 
 from primetime.core.errors import Problem
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 
 # People use these abbreviations all year. The database lacks them, or has them without summer time.
 _MEANT = {

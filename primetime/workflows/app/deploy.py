@@ -17,8 +17,8 @@ from primetime.artifacts.release import Release
 from primetime.artifacts.release.procfile import MIGRATION
 from primetime.core import distributions, notices
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import page
-from primetime.core.progress import Progress
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.records import app_release

@@ -14,9 +14,9 @@ from typing import Any, TypeVar
 
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
-from primetime.core.masking import masked
+from primetime.core.messages.masking import masked
 from primetime.core.parallel import in_parallel
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.host_releases import observed
 from primetime.inventory.model import HostsDown, Inventory

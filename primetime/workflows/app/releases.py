@@ -11,15 +11,16 @@ from pathlib import Path
 
 from primetime.artifacts import release as releases
 from primetime.artifacts.release.runtime import Context
-from primetime.core import architectures, distributions, git_checkout, ssh
+from primetime.core import architectures, distributions, ssh
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Reporter
+from primetime.core.messages.progress import Reporter
+from primetime.core.project_folder import git_checkout
 from primetime.drivers.nspawn import commands, images
 from primetime.drivers.nspawn import workshop as nspawn_workshop
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown
 from primetime.inventory.records import app_release
-from primetime.machines.notifications import announce
+from primetime.maintenance.notifications import announce
 from primetime.providers.doctor.host import why_no_hosts
 from primetime.providers.ec2.boot.architectures import runs_app_only_on_arm64
 from primetime.rolespec.settings import packages
@@ -27,9 +28,9 @@ from primetime.topology import Topology
 from primetime.topology.app import ROLE
 from primetime.workflows.app import deploy, hosts
 from primetime.workflows.app.source_guard import guarding_source
-from primetime.workflows.changing import Terms, announcing_failure, changing
-from primetime.workflows.history_entry import add_note
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import Terms, announcing_failure, changing
+from primetime.workflows.guards.history_entry import add_note
+from primetime.workflows.guards.policy import Overrides
 
 
 def deploy_release(

@@ -7,13 +7,14 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from primetime.core import error_text, notices, objections
+from primetime.core import error_text, notices
 from primetime.core.errors import Problem
+from primetime.core.guards import objections
 from primetime.inventory.records import applied_origins, guard_record
 from primetime.inventory.records.checkout import Origin, WorkTree, pack_origins
 from primetime.inventory.records.contents import FILE
-from primetime.workflows.change import Change
 from primetime.workflows.guards import rules
+from primetime.workflows.guards.change import Change
 from primetime.workflows.guards.situation import Lag
 
 _NAMED_FILES = 5

@@ -16,7 +16,7 @@ from typing import NoReturn
 from primetime.artifacts.release import Release
 from primetime.core import distributions, notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError, prefixed
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import pause
 from primetime.inventory.live import live
 from primetime.inventory.records import app_release

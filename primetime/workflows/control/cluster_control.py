@@ -22,23 +22,22 @@ from primetime.inventory.clients.redis import client_of
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.machines.local import expiry
-from primetime.machines.maintenance import drain
+from primetime.maintenance import drain
 from primetime.providers.base import provider_for
-from primetime.providers.local import extra_collector
+from primetime.providers.local import expiry, extra_collector
 from primetime.providers.local.spool_disk import SpoolDisk, image_of
-from primetime.rehearsal.record import runs
 from primetime.rolespec.settings import value
+from primetime.shows.rehearsal.record import runs
 from primetime.topology import Topology, load, read_file
 from primetime.topology.secrets.quoting import HostMask
 from primetime.topology.shows.series import rehearsal_show
-from primetime.workflows import rehearse
-from primetime.workflows.changing import Terms, changing, check_fault
 from primetime.workflows.control import node_details
 from primetime.workflows.control.collector_metrics import read_state
 from primetime.workflows.control.own_commands import OwnCommands
 from primetime.workflows.control.repeats import count_repeats
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import Terms, changing, check_fault
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.shows import rehearse
 
 RESPONSE_TIMEOUT_S = 2.0
 MAX_COMPARED_RUNS = 20  # rehearsals to compare, 1 to 2 s each

@@ -23,7 +23,7 @@ from primetime.core.waiting import deadline, stretch
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.model import Inventory
 from primetime.providers.base import provider_for
-from primetime.shows.vote_results import poll_of, public_choices
+from primetime.shows.polls.vote_results import poll_of, public_choices
 from primetime.topology.shows import series
 from primetime.workflows.control import node_details
 from primetime.workflows.control.snapshot import CUT, DOWN, UP, Node, Poll, Queue

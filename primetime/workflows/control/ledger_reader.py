@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from primetime.core.verdict import Outcome
+from primetime.core.records.verdict import Outcome
+from primetime.data.storage.tables.ledger import CORRUPT, GATED, LOST, everything
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.model import Inventory
-from primetime.ledger import rehearsal_check as audit_runs
-from primetime.rehearsal.ids import started_ms
-from primetime.rehearsal.record import runs
-from primetime.storage.tables.ledger import CORRUPT, GATED, LOST, everything
+from primetime.shows.ledger import rehearsal_check as audit_runs
+from primetime.shows.rehearsal.ids import started_ms
+from primetime.shows.rehearsal.record import runs
 from primetime.workflows.control.cluster_readers import SourceUnavailable
 from primetime.workflows.control.snapshot import Proof
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.terminal.console import PROGRESS_FORMAT
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.topology.handover import EXPECTED_CLUSTER

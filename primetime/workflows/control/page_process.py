@@ -1,6 +1,6 @@
 """The process that serves a demo's live page in the background."""
 
-from primetime.machines.background import BackgroundProcess
+from primetime.providers.local.background import BackgroundProcess
 from primetime.workflows.control import session_state
 
 STOP_TIMEOUT_S = 60.0  # it first repairs faults

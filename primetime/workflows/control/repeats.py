@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from primetime.core.event import rows_of_show
-from primetime.rehearsal.ids import started_ms
-from primetime.storage.hbase import Hbase
-from primetime.storage.tables.slices import read_slices
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.tables.slices import read_slices
+from primetime.shows.rehearsal.ids import started_ms
 
 CLOCK_MARGIN_MS = 5_000  # a collector's clock may be behind this machine's
 

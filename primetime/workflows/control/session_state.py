@@ -15,10 +15,11 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from primetime.core import file_lock, files
+from primetime.core import files
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import home
-from primetime.machines.background import BackgroundProcess
+from primetime.providers.local.background import BackgroundProcess
 
 CheckResults = tuple[dict[str, tuple[str, ...]], int]  # node → its failed checks; time of the checks
 PendingRepair = tuple[str, str]  # repair ("start", "plug", "empty", "remove") and node

@@ -230,7 +230,7 @@ class Snapshot:
     polls: Mapping[str, Any] = field(default_factory=dict)  # name → question, and choices as (choice, label)
     last_burst: LastBurst | None = None
     commands: Mapping[str, str] = field(default_factory=dict)
-    phase: str = "idle"  # this and `screen` are those of stage/machine.py
+    phase: str = "idle"  # this and `screen` are those of shows/stage/machine.py
     screen: str = "main"
     has_room_in_panel: bool = False  # otherwise `poll` stands beside the map
     meeting: int = 0  # the number of resets since the page's start

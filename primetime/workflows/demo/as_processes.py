@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from concurrent.futures import Future, ThreadPoolExecutor
 
+from primetime.core.messages.progress import Reporter
 from primetime.core.plurals import plural
-from primetime.core.progress import Reporter
 from primetime.core.waiting import stretched_at_least
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.providers import doctor
 from primetime.providers.processes import nodes
-from primetime.rehearsal.seeding import plant_seed
-from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.shows.rehearsal.seeding import plant_seed
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from primetime.topology import Topology, as_processes
 from primetime.workflows.demo import reset as demo_reset
 from primetime.workflows.demo import seed as demo_seed

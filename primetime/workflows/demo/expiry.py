@@ -6,11 +6,11 @@ import sys
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.refusals import DataProtected, OtherCluster
+from primetime.core.guards.refusals import DataProtected, OtherCluster
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.only_copies import OnlyCopyAtRisk
-from primetime.workflows.cluster_lookup import find_by_identity
-from primetime.workflows.down import delete_identified
+from primetime.workflows.lifecycle.cluster_lookup import find_by_identity
+from primetime.workflows.lifecycle.down import delete_identified
 
 RETRY, GIVE_UP = 1, 3
 

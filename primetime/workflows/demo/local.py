@@ -9,33 +9,32 @@ from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
-from primetime.core import confirmation
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import SILENT, Reporter
+from primetime.core.guards import confirmation
+from primetime.core.messages.progress import SILENT, Reporter
 from primetime.core.waiting import stretch, stretched_at_least
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import choose
-from primetime.machines.local import expiry
 from primetime.providers.base import provider_for
 from primetime.providers.doctor import fallback, prerequisites
-from primetime.providers.local import ownership
-from primetime.rehearsal.plan import Plan
-from primetime.rehearsal.seeding import plant_seed, seed_events
-from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.providers.local import expiry, ownership
+from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.seeding import plant_seed, seed_events
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from primetime.topology import Topology, load
 from primetime.topology.abilities import Ability
 from primetime.topology.shows.series import rehearsal_show
-from primetime.workflows.change import Change
-from primetime.workflows.changing import Terms, changing
 from primetime.workflows.control import session_state
 from primetime.workflows.demo import as_processes, on_hosts
 from primetime.workflows.demo import reset as demo_reset
 from primetime.workflows.demo import seed as demo_seed
 from primetime.workflows.demo.results import Demo, Reset
-from primetime.workflows.policy import NO_OVERRIDES, Overrides
-from primetime.workflows.rehearse import burst
-from primetime.workflows.up import creating
+from primetime.workflows.guards.change import Change
+from primetime.workflows.guards.changing import Terms, changing
+from primetime.workflows.guards.policy import NO_OVERRIDES, Overrides
+from primetime.workflows.lifecycle.up import creating
+from primetime.workflows.shows.rehearse import burst
 
 NEVER = 0.0  # as a lifetime
 REQUESTS_PER_CONNECTION = 25  # at least: a connection that opens late must still get one, or the rehearsal fails
@@ -91,7 +90,7 @@ def reset(
     topology: Topology, options: DemoOptions, overrides: Overrides = NO_OVERRIDES, reporter: Reporter = SILENT
 ) -> Reset:
     """Delete all data, end all faults, and seed again, by default with the last seed."""
-    from primetime.workflows import cluster_data  # imported late: a start needs nothing of backups
+    from primetime.workflows.guards import cluster_data  # imported late: a start needs nothing of backups
 
     plan_reset(topology, options.take_over)
     seed = plant_seed.last_seed(topology.name) if options.seed is None else options.seed

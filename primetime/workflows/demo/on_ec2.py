@@ -9,12 +9,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from primetime.core import files, identity, program
+from primetime.core import files, program
 from primetime.core.architectures import of_size
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.guards.refusals import require_named
+from primetime.core.messages.progress import SILENT, Reporter
 from primetime.core.paths import home
-from primetime.core.progress import SILENT, Reporter
-from primetime.core.refusals import require_named
+from primetime.core.records import identity
 from primetime.drivers.aws.regions import configured_region
 from primetime.providers.ec2.billing import prices
 from primetime.providers.ec2.boot import base_images

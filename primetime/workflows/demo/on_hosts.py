@@ -9,9 +9,9 @@ from functools import cache
 from primetime import artifacts
 from primetime.artifacts import programs
 from primetime.converge import ConvergeReport, converge
-from primetime.core.converge_process import Runner, start_runner
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.progress import SILENT, Reporter
+from primetime.core.messages.progress import SILENT, Reporter
+from primetime.core.processes.converge_process import Runner, start_runner
 from primetime.core.waiting import load_factor, scale_by_load
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
@@ -19,8 +19,8 @@ from primetime.inventory.providers import provider_of
 from primetime.providers import doctor
 from primetime.providers.doctor import prerequisites
 from primetime.providers.local import hosts
-from primetime.rehearsal.seeding import plant_seed
-from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.shows.rehearsal.seeding import plant_seed
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from primetime.topology import Topology
 from primetime.verify import VerifyReport, readiness, stopped_services, verify
 from primetime.workflows.demo import reset as demo_reset

@@ -15,24 +15,24 @@ from typing import Any
 import redis
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.parallel import in_parallel
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
 from primetime.core.waiting import load_factor, pause
+from primetime.data.storage.hbase import admin
+from primetime.data.storage.tables.ledger import everything
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of, translate_redis_errors
 from primetime.inventory.model import Inventory
 from primetime.inventory.providers import driver_for, provider_of
 from primetime.inventory.records import cluster_record
-from primetime.ledger import spool_survey
-from primetime.ledger.segment_status import reconcile_segments
 from primetime.providers.local import extra_collector, hosts, orphaned_spools
 from primetime.providers.local.spool_disk import SpoolDisk, image_of
-from primetime.rehearsal.seeding import state_hash
-from primetime.rehearsal.seeding.plant_seed import RETRY_S, ShouldGiveUp, retry_until_available
 from primetime.rolespec.settings import value
-from primetime.storage.hbase import admin
-from primetime.storage.tables.ledger import everything
+from primetime.shows.ledger import spool_survey
+from primetime.shows.ledger.segment_status import reconcile_segments
+from primetime.shows.rehearsal.seeding import state_hash
+from primetime.shows.rehearsal.seeding.plant_seed import RETRY_S, ShouldGiveUp, retry_until_available
 from primetime.topology import NodeSpec, Topology
 from primetime.topology.abilities import Ability
 

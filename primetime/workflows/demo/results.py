@@ -7,7 +7,7 @@ from typing import Any
 
 from primetime.converge import ConvergeReport
 from primetime.inventory.model import Inventory
-from primetime.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate import Certificate
 from primetime.verify import VerifyReport
 
 SeededState = dict[str, Any] | None  # None if the topology lacks a role that events need

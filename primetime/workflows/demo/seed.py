@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from concurrent.futures import Executor, Future
 
-from primetime.core.progress import Reporter
+from primetime.core.messages.progress import Reporter
 from primetime.core.waiting import scale_by_load
+from primetime.data.storage.warehouse.audiences import Suggestions
 from primetime.inventory.model import Inventory
-from primetime.rehearsal.seeding import plant_seed
-from primetime.rehearsal.seeding.state_hash import Seeded
-from primetime.storage.warehouse.audiences import Suggestions
+from primetime.shows.rehearsal.seeding import plant_seed
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from primetime.topology import Topology
 from primetime.workflows.demo.results import SeededState
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.inventory.clients.warehouse import run_job, warehouse_of
 from primetime.inventory.model import Inventory
-from primetime.ledger.warehouse.rebuild import rebuild
-from primetime.rehearsal.seeding import seed_items
-from primetime.rehearsal.seeding.state_hash import Seeded
 from primetime.shows.audience import friends
+from primetime.shows.ledger.warehouse.rebuild import rebuild
+from primetime.shows.rehearsal.seeding import seed_items
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 
 
 def prepare(inventory: Inventory, seeded: Seeded, progress: Progress) -> str:

@@ -1,1 +1,1 @@
-"""The guard: `situation` reads, `rules` turn that reading into objections, and `core.objections` acts on them."""
+"""The guards of every change: `changing` locks, `situation` reads, and `rules` turn that reading into objections."""

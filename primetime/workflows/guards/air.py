@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.interruptions import Interruption
+from primetime.core.guards.interruptions import Interruption
 from primetime.core.parallel import in_parallel
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.providers.base import Provider
 from primetime.rolespec.settings import settings_classes
-from primetime.shows.poll_gains import PollGain
+from primetime.shows.flow.poll_gains import PollGain
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
 from primetime.topology.shows.schedule import WAKE_BEFORE, Broadcast, broadcasts
@@ -82,7 +82,7 @@ def shows_within(topology: Topology, period: timedelta) -> list[Broadcast]:
 def _find_live_polls(topology: Topology) -> list[PollGain]:
     """The open polls with recent votes. Without a collector that answers, there are none."""
     from primetime.inventory.service_health import examine  # imported late: an unchanged converge must be quick
-    from primetime.shows import vote_flow
+    from primetime.shows.flow import vote_flow
 
     inventory = _find_hosts(topology) if _has_collectors(topology) else None
     if not inventory:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import timedelta
 
-from primetime.core.confirmation import Answer
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.objections import Level, Objection
-from primetime.core.refusals import CheckoutBehind, EmptySelector, Frozen, Refusal, ShowOnAir
+from primetime.core.guards.confirmation import Answer
+from primetime.core.guards.objections import Level, Objection
+from primetime.core.guards.refusals import CheckoutBehind, EmptySelector, Frozen, Refusal, ShowOnAir
 from primetime.inventory.protection import deletion_refusal
 from primetime.inventory.records.guard_record import DamagedRecord
+from primetime.workflows.guards.policy import Effect, Lock
 from primetime.workflows.guards.situation import Lag, Situation
-from primetime.workflows.policy import Effect, Lock
 
 _WITH_HOTFIX = ("up", "converge", "roll", "app", "show")  # the commands that have this option
 _PARKING_MARGIN = timedelta(hours=1)  # before a show's lead: too little to park and wake again

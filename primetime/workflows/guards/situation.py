@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from primetime.core.errors import PrimetimeError, Problem
-from primetime.core.refusals import Refusal
+from primetime.core.guards.refusals import Refusal
 from primetime.inventory.records import hotfix, review_wording
 from primetime.inventory.records.guard_record import GuardRecord
 from primetime.inventory.records.record_review import Review
 from primetime.topology import Topology
 from primetime.workflows.guards.air import Air, Calendar
-from primetime.workflows.policy import NO_OVERRIDES, Overrides, Policy
+from primetime.workflows.guards.policy import NO_OVERRIDES, Overrides, Policy
 
 
 @dataclass(frozen=True, kw_only=True)

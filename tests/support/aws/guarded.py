@@ -5,13 +5,13 @@ from unittest import mock
 
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.provider import Ec2Provider
-from primetime.workflows.changing import changing
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Overrides
 
 
 def without_history():
     """For tests that count or break the calls of AWS."""
-    return mock.patch("primetime.workflows.changing.recording", lambda *_: nullcontext())
+    return mock.patch("primetime.workflows.guards.changing.recording", lambda *_: nullcontext())
 
 
 def provider(services, topology):

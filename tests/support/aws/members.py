@@ -13,11 +13,11 @@ from pathlib import Path
 
 from primetime.agents.guard.agent import Agent, HostPaths
 from primetime.agents.guard.member import Member
+from primetime.data.storage.spool.adoption import Folders
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.ebs_volumes import VolumesDriver
 from primetime.drivers.aws.load_balancer import BalancingDriver
 from primetime.drivers.aws.metadata import Metadata
-from primetime.storage.spool.adoption import Folders
 from tests.support.aws.metadata_server import metadata_server
 
 KEY = json.dumps({"AccessKeyId": "test", "SecretAccessKey": "test", "Token": "test"})

@@ -4,11 +4,11 @@ from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import Any
 
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.providers.ec2.resources.existing import Aws
 from primetime.topology import Topology, parse
-from primetime.workflows.policy import Overrides
-from primetime.workflows.scaling_groups import replace_members
+from primetime.workflows.ec2.scaling_groups import replace_members
+from primetime.workflows.guards.policy import Overrides
 from tests.support.aws import guarded
 from tests.support.aws.topologies import QUIET
 from tests.support.simulated_ec2.hooks import ENDING, LAUNCHING

@@ -12,7 +12,7 @@ import boto3
 from aws_kinesis_agg.deaggregator import iter_deaggregate_records
 from moto.kinesis.models import KinesisBackend
 
-from primetime.storage.receipts import unwrap
+from primetime.data.storage.receipts import unwrap
 from tests.support.aws.moto_server import REGION, Moto
 
 

@@ -14,7 +14,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import MISSING, HostAccess, Inventory
 from primetime.inventory.providers import ExistingHost
 from primetime.inventory.records import cluster_record, member_record, open_steps
-from primetime.machines.maintenance import datanodes, handover
+from primetime.maintenance import datanodes, handover
 from primetime.providers import decommission
 from primetime.providers.local import changes
 from primetime.providers.local import hosts as local_hosts

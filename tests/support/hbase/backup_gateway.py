@@ -1,8 +1,8 @@
 """A gateway in memory that also answers the master's part of a backup and a restore."""
 
-from primetime.storage.hbase import gateway_api as api
-from primetime.storage.hbase.encoding import ALL_VERSIONS, FAMILY
-from primetime.storage.tables import forgotten
+from primetime.data.storage.hbase import gateway_api as api
+from primetime.data.storage.hbase.encoding import ALL_VERSIONS, FAMILY
+from primetime.data.storage.tables import forgotten
 from tests.support.backups import Store
 from tests.support.damaged_cluster import MemoryStore
 

@@ -9,10 +9,10 @@ from unittest import mock
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.event import ulid
-from primetime.storage.hbase.rpc import Connection
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import ledger_merge, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.data.storage.hbase.rpc import Connection
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import ledger_merge, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, Writer
 
 
@@ -56,6 +56,8 @@ def scanned_bytes():
 
     with (
         mock.patch.object(Connection, "receive_with_cells", counting),
-        mock.patch("primetime.storage.hbase.client.Hbase._scan", side_effect=AssertionError("through the gateway")),
+        mock.patch(
+            "primetime.data.storage.hbase.client.Hbase._scan", side_effect=AssertionError("through the gateway")
+        ),
     ):
         yield sizes

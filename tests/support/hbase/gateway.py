@@ -11,9 +11,9 @@ from thriftpy2.rpc import make_server
 from thriftpy2.transport import TBufferedTransportFactory
 
 from bench.ports import free_port
-from primetime.storage.hbase import Cell
-from primetime.storage.hbase import gateway_api as api
-from primetime.storage.protobuf import field, fields
+from primetime.data.storage.hbase import Cell
+from primetime.data.storage.hbase import gateway_api as api
+from primetime.data.storage.protobuf import field, fields
 from tests.support.hbase.recording import MetaRows, meta_rows
 from tests.support.hbase.regionserver import Found, RegionServer
 from tests.support.shipping import MemoryHbase

@@ -15,9 +15,9 @@ import jinja2
 from bench.ports import free_port
 from primetime.converge.this_host import Peer
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.waiting import wait_for
-from primetime.storage.hbase import HbaseUnavailable, admin
+from primetime.data.storage.hbase import HbaseUnavailable, admin
 from roles.hbase.declared_tables import tables
 from roles.hbase.settings import Hbase, HbaseMaster, HbaseRegionserver, HbaseThrift
 from roles.hbase.tables import is_initialised

@@ -4,8 +4,8 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 
 from primetime.core.event import qualifier, row_key
-from primetime.rehearsal.plan import Burst
-from primetime.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.shows.rehearsal.plan import Burst
 from tests.support.shipping import RECEIVED_MS, SPOOL, MemoryHbase
 
 

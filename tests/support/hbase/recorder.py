@@ -6,11 +6,11 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
-from primetime.storage.hbase import Hbase, admin, multi_request
-from primetime.storage.hbase.multi_request import RegionAction, encoded
-from primetime.storage.hbase.regions import Region, Regions, read_meta_rows
-from primetime.storage.hbase.rpc import Connection
-from primetime.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.hbase import Hbase, admin, multi_request
+from primetime.data.storage.hbase.multi_request import RegionAction, encoded
+from primetime.data.storage.hbase.regions import Region, Regions, read_meta_rows
+from primetime.data.storage.hbase.rpc import Connection
+from primetime.data.storage.hbase.thrift_gateway import Gateway
 from tests.support.hbase.loopback import TIMEOUT_S, LoopbackHbase, running
 from tests.support.hbase.recording import FILE
 

@@ -12,8 +12,8 @@ from contextlib import suppress
 from itertools import count, starmap
 from struct import pack, unpack_from
 
-from primetime.storage.hbase import Cell
-from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited
+from primetime.data.storage.hbase import Cell
+from primetime.data.storage.protobuf import delimited, field, fields, messages, read_delimited
 from tests.support.hbase.recording import multi_response
 
 Store = Callable[[str, Mapping[bytes, list[Cell]]], None]

@@ -2,9 +2,9 @@
 
 from contextlib import closing
 
-from primetime.storage.hbase import admin
-from primetime.storage.hbase.gateway_api import TableName
-from primetime.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.hbase import admin
+from primetime.data.storage.hbase.gateway_api import TableName
+from primetime.data.storage.hbase.thrift_gateway import Gateway
 from tests.support.docs.documented import block_with
 from tests.support.waiting import wait_for
 

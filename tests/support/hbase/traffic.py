@@ -13,10 +13,10 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.sink_worker import Lane
 from primetime.core.event import SALTS
 from primetime.core.waiting import wait_for
-from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.hbase.regionserver_client import DirectHbase
-from primetime.storage.hbase.thrift_gateway import Address
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.hbase.thrift_gateway import Address
+from primetime.data.storage.spool.directory import Spool
 from tests.support.hbase.loopback import TIMEOUT_S
 from tests.support.shipping import Writer, event
 

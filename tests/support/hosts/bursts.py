@@ -6,9 +6,9 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from primetime.inventory.live import live
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.record import runs
-from primetime.rehearsal.run import Plan, rehearse
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.run import Plan, rehearse
 from primetime.topology import load
 from tests.support.waiting import stretch, wait_for
 

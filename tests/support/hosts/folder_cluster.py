@@ -12,14 +12,15 @@ from types import SimpleNamespace
 
 import yaml
 
-from primetime.archive.hadoop import FS_SHELL
-from primetime.archive.places import open_destination
-from primetime.backup.vault import Vault
 from primetime.converge.removal import drains, record
 from primetime.converge.removal.record import Record, Resources
 from primetime.core import ssh
 from primetime.core.paths import PROJECT_VARIABLE, role_folders
 from primetime.core.terminal.console import Console
+from primetime.data.archive.hadoop import FS_SHELL
+from primetime.data.archive.places import open_destination
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.tables import erasures
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.ssh.site import OURS, UNREACHABLE, ReachedServer, Site
 from primetime.inventory import backup_places
@@ -28,7 +29,7 @@ from primetime.inventory.model import STOPPED, HostAccess, Inventory
 from primetime.inventory.providers import ExistingHost
 from primetime.inventory.records import member_record
 from primetime.jobs import marker
-from primetime.machines.maintenance import last_lines
+from primetime.maintenance import last_lines
 from primetime.providers import decommission
 from primetime.providers.base import Deleted, provider_for
 from primetime.providers.ec2 import provider as ec2_provider
@@ -38,13 +39,13 @@ from primetime.providers.ec2.hosts import moving_members
 from primetime.providers.ec2.resources.existing import ExistingResource
 from primetime.providers.local import changes, hosts
 from primetime.providers.servers import claims
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.storage.tables import erasures
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 from primetime.topology import NodeSpec, load
 from primetime.topology.membership import Membership
-from primetime.workflows import cluster_data, down, unsaved_events, unsaved_tables
-from primetime.workflows.changing import changing
+from primetime.workflows.guards import cluster_data, unsaved_events, unsaved_tables
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.lifecycle import down
 from tests.support import backups, shipping
 from tests.support.aws.answers import services
 from tests.support.guarded_cluster import NAME, GuardedCluster, declaration

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from primetime.core.paths import REPO
 
-MODULES = {"telling": "agents/metrics_server.py", "series": "core/recurrence.py"}  # as hosts call them
+MODULES = {"telling": "agents/metrics_server.py", "series": "core/shows/recurrence.py"}  # as hosts call them
 
 
 def hosted(folder: Path, program: Path, *modules: str) -> Path:

@@ -17,8 +17,8 @@ from typing import Any
 
 from primetime.core import distributions
 from primetime.core.paths import child_environment
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.ssh.remote_shell import RemoteShell
-from primetime.core.subprocesses import dies_with_parent
 from primetime.drivers.nspawn import images, prepared
 from tests.support.suite.capabilities import require
 

@@ -4,9 +4,9 @@ import shlex
 import sys
 
 from primetime.core.paths import REPO
+from primetime.data.storage.hbase import admin
 from primetime.inventory.clients.hbase import gateway_of
 from primetime.inventory.live import live
-from primetime.storage.hbase import admin
 from primetime.topology import load
 
 

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from primetime.core import file_lock
+from primetime.core.filesystem import file_lock
 from primetime.drivers.nspawn import leftovers, network, state
 from primetime.drivers.vagrant import containers
 from primetime.inventory import providers
-from primetime.machines import background
+from primetime.providers.local import background
 
 
 @pytest.fixture(scope="module")

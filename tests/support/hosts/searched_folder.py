@@ -7,7 +7,7 @@ from pathlib import Path
 
 from primetime.converge.put_back import kept_files
 from primetime.converge.removal import item_states, items_on_host
-from primetime.machines.maintenance import filled_folders_on_host
+from primetime.maintenance import filled_folders_on_host
 
 _ROOT = 'ROOT = Path("/")'
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from threading import Event, Thread
 from typing import NamedTuple
 
-from primetime.core.viewer_tokens import sign_token
+from primetime.core.shows.viewer_tokens import sign_token
 from primetime.health import probe
 from primetime.inventory.model import SILENT
 from primetime.inventory.service_health import Health

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 
-from primetime.core.run_log import Run
+from primetime.core.records.run_log import Run
+from primetime.data.storage.spool.client_report import BOUNDS_S
 from primetime.shows.report.time_range import Window
-from primetime.storage.spool.client_report import BOUNDS_S
 
 BEGINS = datetime(2026, 11, 28, 19, 35, tzinfo=UTC)
 WINDOW = Window(BEGINS, BEGINS + timedelta(seconds=600), "as requested")

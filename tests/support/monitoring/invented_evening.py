@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import product
 
 from primetime.core.vote_outcomes import BAD_TOKENS, COUNTED, FAULTS, INVALID_REQUESTS, UNVERIFIED
-from primetime.storage.spool.client_report import BOUNDS_S
+from primetime.data.storage.spool.client_report import BOUNDS_S
 
 SCRAPE_S = 5
 BURST_RATE = 9000  # events a second of one collector, for one scrape

@@ -13,7 +13,7 @@ from itertools import count
 from threading import Event, Thread
 from typing import Any
 
-from primetime.core.viewer_tokens import sign_token
+from primetime.core.shows.viewer_tokens import sign_token
 from tests.support.docs.operations_page import REPAIRS, lines_under, page
 from tests.support.first_show.steps import POLL, TOKEN_KEY
 from tests.support.monitoring.channels import Channels

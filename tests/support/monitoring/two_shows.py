@@ -29,7 +29,7 @@ from bench.ports import free_port
 from primetime.agents.shipper.poll_publisher import DECLARED_FILE
 from primetime.core.http_client import Connection
 from primetime.core.paths import REPO
-from primetime.core.viewer_tokens import sign_token
+from primetime.core.shows.viewer_tokens import sign_token
 from primetime.inventory.host_data import showtimes
 from primetime.inventory.prometheus_targets import public_probes
 from primetime.rolespec import alerts
@@ -186,7 +186,7 @@ class Evening:
         for name, content in (("scrapes", scrapes), ("probes", probes), ("shows", showtimes(self.topology))):
             (folder / f"{name}.json").write_text(json.dumps(content))
         (folder / "rules.yml").write_text(alerts.rules(alerts.of(["collector", "shipper", "monitoring"])))
-        shutil.copy(REPO / "primetime/core/recurrence.py", folder / "series.py")
+        shutil.copy(REPO / "primetime/core/shows/recurrence.py", folder / "series.py")
         shutil.copy(REPO / "primetime/agents/metrics_server.py", folder / "telling.py")
         calendar = shutil.copy(REPO / "primetime/agents/standalone/monitoring/showtimes.py", folder)
         self._run(sys.executable, calendar, "127.0.0.1", calendar_port, "shows.json")

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from bench.ports import free_port
 from primetime.core import http_client
-from primetime.storage import protobuf
+from primetime.data.storage import protobuf
 from tests.support.waiting import wait_for
 
 _STALE = struct.pack("<Q", 0x7FF0000000000002)  # ends a series

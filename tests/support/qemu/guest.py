@@ -20,8 +20,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from bench.ports import free_port
 from primetime.core.files import write_text
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.ssh.config import key_pair
-from primetime.core.subprocesses import dies_with_parent
 from tests.support.qemu.image import ROOT_LABEL, Image
 from tests.support.waiting import stretch
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from primetime.core import distributions
 from primetime.core.build_once import build_once
 from primetime.core.paths import cache
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.drivers.nspawn.image_recipe import Recipe
 
 ROOT_LABEL = "root"

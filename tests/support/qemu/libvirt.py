@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from primetime.core.files import write_text
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.providers.doctor import prerequisites
 from tests.support.qemu.control_machine import USER
 from tests.support.qemu.guest import KERNEL_OPTIONS, TIMEOUT_S

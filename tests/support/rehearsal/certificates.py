@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from primetime.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate import Certificate
 
 PASSED = Certificate(
     **{"run": "01M87KBAJHAA2PA8MW", "show": "quiz-20261121", "started": "2026-11-24T20:18:24.977+00:00"},

@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.worker import Generator
-from primetime.rehearsal.worker_messages import Tally, WorkerAssignment
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.worker import Generator
+from primetime.shows.rehearsal.worker_messages import Tally, WorkerAssignment
 
 STORED = b"HTTP/1.1 204 No Content\r\nServer: test\r\nConnection: keep-alive\r\n\r\n"
 STORED_AND_CLOSED = b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n"

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.plan import Plan
-from primetime.rehearsal.run import rehearse
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.run import rehearse
 from roles.shipper.settings import Shipper
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.collector_server import SHOW, Server, kill_group

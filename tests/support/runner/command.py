@@ -14,9 +14,10 @@ from pathlib import Path
 
 from primetime.artifacts import jars, jvm_class_archive, loops, programs
 from primetime.cli.test import GROUPS
-from primetime.core import file_lock, subprocesses
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import REPO
+from primetime.core.processes import subprocesses
 from primetime.core.terminal.console import Console
 from primetime.providers import doctor
 from primetime.providers.doctor import host, prerequisites

@@ -10,11 +10,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from primetime.cli import checkout
-from primetime.core import file_lock, subprocesses
 from primetime.core.errors import UsageError
+from primetime.core.filesystem import file_lock
 from primetime.core.paths import cache
+from primetime.core.processes import subprocesses
+from primetime.core.processes.tool_environment import tool_environment
 from primetime.core.terminal.console import Console
-from primetime.core.tool_environment import tool_environment
 
 _IN_CLONE = "PRIMETIME_GATE_CLONE"
 _PASSED_CI = "passed-ci"  # the file in which .ci/run notes the commit that has passed it

@@ -1,6 +1,6 @@
 """A real collector on 127.0.0.1 for the wire tests: nginx with the role's own templates, and a spool.
 
-A separate reader of the spool, written from primetime/storage/spool/FORMAT.md alone, checks it, so that the shipper's
+A separate reader of the spool, written from data/storage/spool/FORMAT.md alone, checks it, so that the shipper's
 reader does not check itself.
 """
 

@@ -9,8 +9,8 @@ import redis
 
 from bench.ports import free_port
 from primetime.converge.operations import rendered
-from primetime.storage import REDIS_PRIMARY
-from primetime.storage.counts.client import Login, connect, through_sentinels
+from primetime.data.storage import REDIS_PRIMARY
+from primetime.data.storage.counts.client import Login, connect, through_sentinels
 from primetime.topology.secrets.value import Value
 from roles.redis.settings import Redis, RedisSentinel
 from tests.support.servers.programs import program, with_servers_in_path

@@ -7,7 +7,7 @@ from pathlib import Path
 import redis
 
 from primetime.converge.operations import rendered
-from primetime.storage.counts.client import Login, connect
+from primetime.data.storage.counts.client import Login, connect
 from primetime.topology.secrets.value import Value
 from tests.support.servers.programs import program
 from tests.support.waiting import TIMEOUT_S, stretch

@@ -9,16 +9,16 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from primetime.core.brand import Brand
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.verdict import Verdict
-from primetime.stage.act import Action, ReportProgress
-from primetime.stage.actions import ACTIONS
-from primetime.stage.director import Director
-from primetime.stage.phone_votes import Audience
-from primetime.stage.poller import Billing, Poller, Readers
-from primetime.stage.room import Room
-from primetime.stage.server import LOOPBACK, PublicAddress, Server, listening
+from primetime.core.records.verdict import Verdict
+from primetime.core.shows.brand import Brand
+from primetime.shows.stage.act import Action, ReportProgress
+from primetime.shows.stage.actions import ACTIONS
+from primetime.shows.stage.director import Director
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.poller import Billing, Poller, Readers
+from primetime.shows.stage.room import Room
+from primetime.shows.stage.server import LOOPBACK, PublicAddress, Server, listening
 from primetime.workflows.control.cluster_readers import CountReading
 from primetime.workflows.control.session_state import StateFile, announce_reset
 from primetime.workflows.control.snapshot import Clients, Node, Poll, Proof

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.segment_cleanup import OtherSink
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.spool.directory import SegmentId, Spool
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase
 from tests.support.waiting import stretch
 

@@ -3,7 +3,7 @@
 import time
 
 from primetime.agents.shipper.orphan_segments import OrphanCloser
-from primetime.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.directory import SegmentId
 from tests.support.waiting import stretch
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core.files import write_json
-from primetime.storage.tables import forgotten
+from primetime.data.storage.tables import forgotten
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.collector_server import Server, collector, kill_group
 from tests.support.servers.redis_server import RedisServer

@@ -8,8 +8,8 @@ from typing import Any
 import psycopg
 
 from primetime.agents.shipper.warehouse_lane import WarehouseSink
-from primetime.storage.spool.directory import Spool
-from primetime.storage.warehouse.client import Login
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.warehouse.client import Login
 from tests.support.servers.postgres_server import PORT, PostgresServer
 from tests.support.shipper.rejected_events import UNFIT
 from tests.support.shipping import SPOOL, Writer, event

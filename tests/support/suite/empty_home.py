@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.core import connections, masking
+from primetime.core import connections
+from primetime.core.messages import masking
 
 
 @pytest.hookimpl(wrapper=True)

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from primetime.agents.shipper.client_reports import MAX_VERSIONS, OTHER, REPLACE_EVERY_S, ClientReports
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.record import Record, parse
-from primetime.storage.spool.segment_stream import SourceReader
-from primetime.storage.tables import batch
-from primetime.storage.tables.forgotten import ForgottenViewers
-from primetime.storage.tables.ledger import everything
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.record import Record, parse
+from primetime.data.storage.spool.segment_stream import SourceReader
+from primetime.data.storage.tables import batch
+from primetime.data.storage.tables.forgotten import ForgottenViewers
+from primetime.data.storage.tables.ledger import everything
 from tests.support.client_reports import line
 from tests.support.shipper.hbase_sink import empty, ship, sink
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, Writer, event, record

@@ -8,8 +8,8 @@ import pytest
 
 from primetime.agents.shipper import hbase_sink, lane_status
 from primetime.agents.shipper.hbase_sink import HbaseSink
-from primetime.storage.hbase import Cell
-from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.hbase import Cell
+from primetime.data.storage.spool.directory import SegmentId, Spool
 from tests.support.shipper.hbase_sink import FIRST, empty, ship, sink
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, ShipperKilled, Writer, event
 

@@ -10,8 +10,8 @@ import pytest
 
 from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.core.errors import PrimetimeError
-from primetime.storage.spool.directory import Kind, SegmentId, Spool, exclusive_lock
-from primetime.storage.spool.segment_reader import Closed
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool, exclusive_lock
+from primetime.data.storage.spool.segment_reader import Closed
 from tests.support.shipper.orphans import close_orphans
 from tests.support.shipping import SPOOL, Writer, event, record
 

@@ -6,12 +6,12 @@ import pytest
 
 from primetime.agents.shipper import metrics, status
 from primetime.agents.shipper.poll_votes import PollVotes
-from primetime.core import metrics_text
-from primetime.shows import poll_gains
-from primetime.storage.counts.encoding import Outcomes, encode
-from primetime.storage.polls.records import Window
-from primetime.storage.spool.directory import Spool
-from primetime.storage.spool.segment_stream import Move
+from primetime.core.parsing import metrics_text
+from primetime.data.storage.counts.encoding import Outcomes, encode
+from primetime.data.storage.polls.records import Window
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.spool.segment_stream import Move
+from primetime.shows.flow import poll_gains
 from tests.support.faulty_votes import MISTAKES
 from tests.support.polls import ballot
 from tests.support.shipping import SHOW

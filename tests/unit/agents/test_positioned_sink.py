@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
-from primetime.storage.spool.directory import Spool
-from primetime.storage.spool.segment_stream import Move
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.spool.segment_stream import Move
 from tests.support.shipping import SPOOL, Writer, event
 
 

@@ -18,10 +18,10 @@ from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.positioned_sink import AppliedBatch, PositionedSink
 from primetime.agents.stream_reader import __main__ as stream_reader
 from primetime.core.errors import PrimetimeError
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.spool.directory import Spool
-from primetime.storage.spool.segment_stream import Move
-from primetime.storage.warehouse.audiences import Config
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.spool.segment_stream import Move
+from primetime.data.storage.warehouse.audiences import Config
 from tests.support.aws.answers import Answers
 from tests.support.shipper.hbase_sink import FIRST, empty, ship, sink
 from tests.support.shipper.orphans import close_orphans

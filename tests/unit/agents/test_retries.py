@@ -20,12 +20,12 @@ from primetime.agents.stream_reader import __main__ as stream
 from primetime.agents.stream_reader.collector import Collector, Stopped
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from primetime.data.storage.receipts import Receipt
+from primetime.data.storage.spool.adoption import Adoption, AdoptionAction, Folders, VolumeState, decide, request
+from primetime.data.storage.spool.directory import Spool
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.errors import InUse, Refusal
 from primetime.drivers.aws.tags import ADOPTED_DEVICES, NAME, OWNER, SHIPPED
-from primetime.storage.receipts import Receipt
-from primetime.storage.spool.adoption import Adoption, AdoptionAction, Folders, VolumeState, decide, request
-from primetime.storage.spool.directory import Spool
 from tests.support.shipping import SPOOL, Writer, event
 
 DOWN = PrimetimeError("no answer")

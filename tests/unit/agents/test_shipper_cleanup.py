@@ -6,10 +6,10 @@ import pytest
 
 from primetime.agents.shipper import segment_cleanup
 from primetime.agents.shipper.segment_cleanup import OtherSink, SegmentCleanup
-from primetime.storage.spool import segment_reader
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_reader import Sealed, SegmentReader
-from primetime.storage.tables.ledger import DONE, Ledger, Row
+from primetime.data.storage.spool import segment_reader
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_reader import Sealed, SegmentReader
+from primetime.data.storage.tables.ledger import DONE, Ledger, Row
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)

@@ -17,7 +17,7 @@ import pytest
 from bench.ports import free_port
 from primetime.agents import metrics_server
 from primetime.agents.shipper import exporter, lane_status, status
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from primetime.verify.prometheus_text import samples
 from tests.support.waiting import TIMEOUT_S, wait_for
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from primetime.core.event import qualifier, row_key
-from primetime.storage.hbase import Cell, HbaseUnavailable
-from primetime.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.hbase import Cell, HbaseUnavailable
+from primetime.data.storage.spool.directory import SegmentId, Spool
 from tests.support.shipper.hbase_sink import FIRST, SECOND, empty, ended, outcome, ship, sink
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, ShipperKilled, Writer, event, record
 

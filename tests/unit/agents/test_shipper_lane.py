@@ -12,7 +12,7 @@ from primetime.agents.shipper import lane_status
 from primetime.agents.shipper import sink_worker as lane_module
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.sink_worker import Linger, Throttle
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.shipping import MemoryHbase, Writer, event
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from primetime.agents.shipper import exporter, lane_status, metrics, status
 from primetime.core.errors import PrimetimeError
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from primetime.verify.prometheus_text import read
 from tests.support.shipping import RECEIVED_MS, SPOOL, Writer, event
 

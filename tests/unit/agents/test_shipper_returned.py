@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.shipper.hbase_sink import FIRST, SECOND, empty, ship, sink
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 

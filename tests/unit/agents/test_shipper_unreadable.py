@@ -10,9 +10,9 @@ import pytest
 from primetime.agents.shipper import status
 from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.spool_survey import survey
-from primetime.storage.spool import segment_reader
-from primetime.storage.spool.directory import Spool
-from primetime.storage.spool.segment_stream import SourceReader
+from primetime.data.storage.spool import segment_reader
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.spool.segment_stream import SourceReader
 from tests.support.shipper.hbase_sink import FIRST, SECOND, THIRD, ship, sink
 from tests.support.shipper.orphans import close_orphans
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event

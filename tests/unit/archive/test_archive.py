@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive import shows
-from primetime.archive.places import Folder, open_destination
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.storage.receipts import Receipt, unwrap
-from primetime.storage.tables.events import events, receipts
+from primetime.data.archive import shows
+from primetime.data.archive.places import Folder, open_destination
+from primetime.data.storage.receipts import Receipt, unwrap
+from primetime.data.storage.tables.events import events, receipts
 from tests.support.archived_show import EVENTS, SHOW, event, quiet
 from tests.support.hbase.memory_hbase import RECEIVED_MS, ReadHbase
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.databases.address import Address, address
-from primetime.archive.databases.table import names
 from primetime.cli.warehouse_copy import password_of
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
+from primetime.data.archive.databases.address import Address, address
+from primetime.data.archive.databases.table import names
 
 
 @pytest.mark.parametrize(

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive import log_lines, logs
-from primetime.archive.log_lines import Entry
-from primetime.archive.logs import ArchivedPart
-from primetime.archive.places import Folder
+from primetime.data.archive import log_lines, logs
+from primetime.data.archive.log_lines import Entry
+from primetime.data.archive.logs import ArchivedPart
+from primetime.data.archive.places import Folder
 from tests.support.log_store import HOUR_US, archive_lines
 
 NAME = "logs/host=store-1/hour=2026-11-28T20/part-0.jsonl.gz"

@@ -47,6 +47,6 @@ def test_a_bundle_has_every_module_that_its_program_imports(bundle: Bundle, prog
 
 def test_the_description_of_a_format_is_in_no_bundle() -> None:
     """Its edit would otherwise give the bundle a new version, and restart the service."""
-    assert (REPO / "primetime/storage/spool/FORMAT.md").is_file()
+    assert (REPO / "primetime/data/storage/spool/FORMAT.md").is_file()
     sources = [path for bundle in (SHIPPER, GUARD, STREAM) for path in bundle._sources()]
     assert [path for path in sources if path.suffix == ".md"] == []

@@ -13,8 +13,8 @@ from primetime.artifacts import jar_pins, jars
 from primetime.converge.dry_run import saved_plan
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import using_project
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import load
 
 ONE, TWO = b"the bytes of one", b"the bytes of two"

@@ -9,9 +9,9 @@ import pytest
 import primetime
 from primetime.artifacts import maven, programs
 from primetime.certificates import own_authority
-from primetime.core import git_checkout
-from primetime.core.download_errors import download_error, is_network_failure
+from primetime.core.downloads.download_errors import download_error, is_network_failure
 from primetime.core.errors import PrimetimeError
+from primetime.core.project_folder import git_checkout
 from primetime.providers import doctor
 from primetime.providers.doctor import prerequisites
 from primetime.topology import as_processes, load

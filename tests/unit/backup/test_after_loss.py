@@ -11,16 +11,16 @@ import pytest
 from primetime.cli import _parser, secret
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import CLOSED, OPENED, Mark, record
+from primetime.data.storage.tables import erasures
 from primetime.inventory.records import restored_secrets
 from primetime.providers.local import state as local_state
 from primetime.shows.ready.secrets import check_secrets
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import CLOSED, OPENED, Mark, record
-from primetime.storage.tables import erasures
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows import restore as restoring
-from primetime.workflows import restore_differences
+from primetime.workflows.data import restore as restoring
+from primetime.workflows.data import restore_differences
 from tests.support.archived_show import quiet
 from tests.support.backed_up_cluster import Cluster
 from tests.support.backups import SHOWS, STORE_TOPOLOGY, Store

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import drills, erasure_log, snapshot
-from primetime.backup.taking import Options, Shrunk
-from primetime.backup.vault import Damaged, Vault
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.ledger import dead_letters
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import erasures, restored_shows
-from primetime.storage.tables.dead_letters import DeadLetter
+from primetime.data.archive.places import Folder
+from primetime.data.backup import drills, erasure_log, snapshot
+from primetime.data.backup.taking import Options, Shrunk
+from primetime.data.backup.vault import Damaged, Vault
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import erasures, restored_shows
+from primetime.data.storage.tables.dead_letters import DeadLetter
+from primetime.shows.ledger import dead_letters
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, SOURCE, TOPOLOGY, Store, back_up, restored
 

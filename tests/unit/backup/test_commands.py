@@ -10,24 +10,25 @@ from pathlib import Path
 
 import pytest
 
-from primetime.backup import drills, selection
 from primetime.cli import _parser, backup
-from primetime.core import confirmation
 from primetime.core.errors import NotAsDeclared
-from primetime.core.refusals import NotConfirmed
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import NotConfirmed
 from primetime.core.terminal.console import Console
+from primetime.data.backup import drills, selection
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import parse_tokens
+from primetime.data.storage.tables import digests, erasures, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
 from primetime.inventory import backup_places
-from primetime.shows import erase_again, erasure_records
+from primetime.shows.erasure import erase_again, erasure_records
 from primetime.shows.polls import cluster_stores
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import parse_tokens
-from primetime.storage.tables import digests, erasures, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.shows.polls.actions import poll_tokens
 from primetime.topology import load
-from primetime.workflows import backup as backing_up
-from primetime.workflows import erasure, poll_tokens
-from primetime.workflows import restore as restoring
+from primetime.workflows.data import backup as backing_up
+from primetime.workflows.data import erasure
+from primetime.workflows.data import restore as restoring
 from tests.support.archived_show import quiet
 from tests.support.backed_up_cluster import Cluster
 from tests.support.backups import SHOWS, TOPOLOGY, Store

@@ -5,15 +5,15 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import coverage, manifest, polls
-from primetime.backup.cells import scanned
-from primetime.backup.taking import NOTES
-from primetime.backup.vault import Vault
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import CLOSED, OPENED, RESULT, FinalResult, Mark, Tally
-from primetime.storage.tables import digests, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.data.archive.places import Folder
+from primetime.data.backup import coverage, manifest, polls
+from primetime.data.backup.cells import scanned
+from primetime.data.backup.taking import NOTES
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import CLOSED, OPENED, RESULT, FinalResult, Mark, Tally
+from primetime.data.storage.tables import digests, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
 from tests.support import backups
 from tests.support.hbase.memory_hbase import RECEIVED_MS
 from tests.support.polls import SPEC

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import erasure_log, lock, manifest, scheduled, snapshot
-from primetime.backup.taking import unfinished_file
-from primetime.backup.vault import Damaged, Vault
 from primetime.core.errors import NotAsDeclared
-from primetime.storage.tables import forgotten
+from primetime.data.archive.places import Folder
+from primetime.data.backup import erasure_log, lock, manifest, scheduled, snapshot
+from primetime.data.backup.taking import unfinished_file
+from primetime.data.backup.vault import Damaged, Vault
+from primetime.data.storage.tables import forgotten
 from tests.support.aws.answers import Answers
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, restored
 

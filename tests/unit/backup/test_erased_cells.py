@@ -4,14 +4,14 @@ import json
 
 import pytest
 
-from primetime.backup.erased_cells import without
 from primetime.core.errors import UsageError
-from primetime.shows import erase_again
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import erasures, forgotten
-from primetime.storage.tables.dead_letters import DeadLetter
-from primetime.storage.tables.erasures import Erasures
-from primetime.workflows import forget
+from primetime.data.backup.erased_cells import without
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import erasures, forgotten
+from primetime.data.storage.tables.dead_letters import DeadLetter
+from primetime.data.storage.tables.erasures import Erasures
+from primetime.shows.erasure import erase_again
+from primetime.workflows.data import forget
 from tests.support.backups import SOURCE, Store
 from tests.support.shipping import RECEIVED_MS, SHOW, event, vote
 

@@ -11,11 +11,11 @@ from hypothesis import HealthCheck, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from primetime.backup import erasure_log, lock, manifest, pieces, snapshot
-from primetime.backup.taking import Options, Shrunk
-from primetime.backup.vault import Damaged, Vault
-from primetime.shows import erase_again
-from primetime.storage.tables import erasures
+from primetime.data.backup import erasure_log, lock, manifest, pieces, snapshot
+from primetime.data.backup.taking import Options, Shrunk
+from primetime.data.backup.vault import Damaged, Vault
+from primetime.data.storage.tables import erasures
+from primetime.shows.erasure import erase_again
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, reset_clock, restored
 

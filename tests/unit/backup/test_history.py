@@ -6,13 +6,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import history, scheduled
-from primetime.backup.vault import Vault
 from primetime.cli import _run
 from primetime.core.errors import PrimetimeError
-from primetime.core.history import JOB_FILE, Entry, encode
+from primetime.core.records.history import JOB_FILE, Entry, encode
 from primetime.core.terminal.console import Console
+from primetime.data.archive.places import Folder
+from primetime.data.backup import history, scheduled
+from primetime.data.backup.vault import Vault
 from tests.support.backups import KEY, SHOWS, Store
 
 FIRST, SECOND = (Entry(name, "2026-11-21T20:00:00+00:00", 1.0, "ops@laptop", "up", "", False, 0) for name in "12")

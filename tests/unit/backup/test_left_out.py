@@ -4,9 +4,9 @@ import io
 
 import pytest
 
-from primetime.backup import left_out, scheduled
 from primetime.core.errors import PrimetimeError
-from primetime.storage.hbase.gateway_api import TableName, full_name
+from primetime.data.backup import left_out, scheduled
+from primetime.data.storage.hbase.gateway_api import TableName, full_name
 from roles.hbase.declared_tables import tables
 
 COUNTED = """\

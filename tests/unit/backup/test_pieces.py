@@ -13,16 +13,16 @@ from typing import Any
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import erasure_log, lock, pieces, snapshot
-from primetime.backup.cells import by_row
-from primetime.backup.taking import Options, Shrunk
-from primetime.backup.vault import Damaged, Vault
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
+from primetime.data.archive.places import Folder
+from primetime.data.backup import erasure_log, lock, pieces, snapshot
+from primetime.data.backup.cells import by_row
+from primetime.data.backup.taking import Options, Shrunk
+from primetime.data.backup.vault import Damaged, Vault
 from primetime.drivers.aws.errors import PermissionMissing, Refusal
-from primetime.workflows import restore
+from primetime.workflows.data import restore
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, restored
 

@@ -4,16 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import key_chain, manifest, snapshot
-from primetime.backup.vault import Damaged, Vault
 from primetime.cli import _parser, backup
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
+from primetime.data.archive.places import Folder
+from primetime.data.backup import key_chain, manifest, snapshot
+from primetime.data.backup.vault import Damaged, Vault
 from primetime.inventory import backup_keys, backup_places
 from primetime.topology import load
 from primetime.topology.secrets import keys
-from primetime.workflows import restore, secrets
+from primetime.workflows.credentials import secrets
+from primetime.workflows.data import restore
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, back_up, restored
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import drills, lock, scheduled, snapshot
-from primetime.backup.taking import Shrunk
-from primetime.backup.vault import Vault
-from primetime.storage.tables import erasures
+from primetime.data.archive.places import Folder
+from primetime.data.backup import drills, lock, scheduled, snapshot
+from primetime.data.backup.taking import Shrunk
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.tables import erasures
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, restored
 
 DAY_S, MIDNIGHT_S = 86_400, 20_000 * 86_400

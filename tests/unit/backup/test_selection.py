@@ -2,10 +2,10 @@
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import drills, lock, pieces, selection, snapshot
-from primetime.backup.vault import Damaged, Vault
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive.places import Folder
+from primetime.data.backup import drills, lock, pieces, selection, snapshot
+from primetime.data.backup.vault import Damaged, Vault
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, TOPOLOGY, Store, back_up
 

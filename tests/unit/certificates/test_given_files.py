@@ -21,14 +21,14 @@ from primetime.converge import tls
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
 from primetime.inventory.needed_collectors import check_stored_key
-from primetime.machines.maintenance import collector_certificates
+from primetime.maintenance import collector_certificates
 from primetime.providers.base import PlanOptions, provider_for
 from primetime.shows.ready.result import Warned
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
 from primetime.topology.shows.schedule import Broadcast
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
 from tests.support.servers.tls_server import check_certificate, presenting
 
 pytestmark = [pytest.mark.merge, pytest.mark.needs("openssl")]

@@ -7,14 +7,14 @@ import pytest
 
 from primetime.cli.from_vagrant import parse
 from primetime.core.errors import UsageError
-from primetime.core.progress import SILENT
-from primetime.core.refusals import DataProtected
+from primetime.core.guards.refusals import DataProtected
+from primetime.core.messages.progress import SILENT
 from primetime.drivers.nspawn import state
 from primetime.drivers.vagrant import commands, containers, project
 from primetime.inventory import providers
 from primetime.inventory.providers import driver_for
 from primetime.topology import load
-from primetime.workflows import vagrant
+from primetime.workflows.lifecycle import vagrant
 
 TOPOLOGY = """name: test-own
 provider: vagrant:libvirt

@@ -9,8 +9,9 @@ import pytest
 
 from primetime.cli import _parser, _run
 from primetime.cli.history_entry import Recorder, command_line
-from primetime.core import identity, notices
-from primetime.core.run_log import RunLog
+from primetime.core import notices
+from primetime.core.records import identity
+from primetime.core.records.run_log import RunLog
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn import state
 from primetime.inventory.records import history
@@ -31,7 +32,7 @@ def topology(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Topology:
     """A topology in a git repository, with the folder of a cluster."""
     monkeypatch.setattr(state, "STATE", tmp_path / "state")
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     for folder in ("state/shared", "project"):
         (tmp_path / folder).mkdir(parents=True)
     (tmp_path / "project" / "shared.yml").write_text(TEXT)

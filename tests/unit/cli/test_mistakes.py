@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from primetime.cli import COMMANDS, main, status
-from primetime.core import disk_space, file_lock, run_log
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import disk_space, file_lock
 from primetime.core.paths import PROJECT_VARIABLE
+from primetime.core.records import run_log
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")
 

@@ -15,9 +15,9 @@ from primetime.core.terminal.console import Console
 from primetime.inventory.records import converge_record
 from primetime.providers import unconverged
 from primetime.providers.base import Created, UpOptions
-from primetime.rehearsal import record
+from primetime.shows.rehearsal import record
 from primetime.topology import advice, load
-from primetime.workflows.converge import Converged
+from primetime.workflows.lifecycle.converge import Converged
 
 DEMO = load("demo")
 

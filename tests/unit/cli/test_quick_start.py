@@ -186,8 +186,14 @@ def test_a_comparison_of_two_files_logs_in_nowhere(cluster: Path) -> None:
 def test_check_reads_the_drills_of_a_new_project_without_the_code_that_runs_them(tmp_path: Path) -> None:
     assert run(tmp_path, "init", "show", "--drills").code == 0
     seen = run(tmp_path / "show", "check")
-    assert (seen.code, "primetime.drills.feature" in seen.modules) == (0, True), seen.output
-    unused = {"libcloud", "pyinfra", "redis", "primetime.workflows.polls", "primetime.workflows.rehearse"}
+    assert (seen.code, "primetime.shows.drills.feature" in seen.modules) == (0, True), seen.output
+    unused = {
+        "libcloud",
+        "pyinfra",
+        "redis",
+        "primetime.shows.polls.actions.orders",
+        "primetime.workflows.shows.rehearse",
+    }
     assert unused & seen.modules == set()
 
 

@@ -18,23 +18,25 @@ from primetime.converge.removal.record import Record, Resources
 from primetime.converge.removal.refusals import refusals
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console
-from primetime.core.verdict import Verdict
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.ledger import dead_letters
-from primetime.ledger.report import Report, text_lines
-from primetime.ledger.segment_status import POSSIBLY_LOST, Discrepancy
-from primetime.ledger.warehouse import status as warehouse_status
-from primetime.machines.maintenance.drain import drain
-from primetime.machines.maintenance.updates import Pending
+from primetime.maintenance.drain import drain
+from primetime.maintenance.updates import Pending
 from primetime.providers import downloads
 from primetime.providers.base import DeletionPlan, UpOptions
 from primetime.providers.local import provider as local
+from primetime.shows.ledger import dead_letters
+from primetime.shows.ledger.report import Report, text_lines
+from primetime.shows.ledger.segment_status import POSSIBLY_LOST, Discrepancy
+from primetime.shows.ledger.warehouse import status as warehouse_status
 from primetime.topology import parse
-from primetime.workflows import archive, backup, ledger, patch, secrets
 from primetime.workflows.app import releases
-from primetime.workflows.forget import ViewerData
-from primetime.workflows.restore import DrillResult
+from primetime.workflows.credentials import secrets
+from primetime.workflows.data import archive, backup, ledger
+from primetime.workflows.data.forget import ViewerData
+from primetime.workflows.data.restore import DrillResult
+from primetime.workflows.hosts import patch
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")
 

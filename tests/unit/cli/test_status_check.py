@@ -14,9 +14,9 @@ from primetime.inventory.records import maintenance
 from primetime.inventory.service_health import Fault, Health
 from primetime.logs import backlog
 from primetime.providers import driver_provider
-from primetime.shows import firing_alerts, shipper_errors, vote_flow
+from primetime.shows.flow import firing_alerts, shipper_errors, vote_flow
 from primetime.topology import load
-from primetime.workflows import status
+from primetime.workflows.diagnosis import status
 
 TOPOLOGY = """\
 name: test-status-check

@@ -9,7 +9,7 @@ from primetime.cli import stage
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import visible
-from primetime.ledger.reconcile import Difference
+from primetime.shows.ledger.reconcile import Difference
 
 ATTACK = "\x1b[31mred\x1b[0m\nno difference\x9b2J\u202eturned"
 SHOWN = "\\x1b[31mred\\x1b[0m\\x0ano difference\\x9b2J\\u202eturned"

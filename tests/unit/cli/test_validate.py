@@ -14,9 +14,9 @@ import yaml
 from primetime import artifacts
 from primetime.cli import main
 from primetime.cli.validate import _print_outcomes
-from primetime.core.masking import conceal
+from primetime.core.messages.masking import conceal
 from primetime.core.paths import REPO
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED, Step
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn import state
 from primetime.project.git_history import merge_base
@@ -252,7 +252,7 @@ def test_a_journal_is_shown_without_secrets(tmp_path: Path, monkeypatch: pytest.
     monkeypatch.setattr(steps, "RUN", tmp_path)
     key = Key(case.home / "keys" / f"{case.network}.key")
     Store(case.home / "secrets" / f"{case.network}.secrets", key).set({"login": "open-sesame"})
-    monkeypatch.setattr("primetime.core.masking._concealed", {})  # as if another process had set it
+    monkeypatch.setattr("primetime.core.messages.masking._concealed", {})  # as if another process had set it
     monkeypatch.setattr(state.Network, "records", lambda _: ["redis-1"])
     monkeypatch.setattr(
         evidence, "run_command", lambda *_, **__: subprocess.CompletedProcess([], 0, json.dumps(answer))

@@ -5,9 +5,10 @@ import shlex
 import pytest
 
 from primetime.cli import _parser
-from primetime.core import confirmation, notices
+from primetime.core import notices
 from primetime.core.errors import UsageError
-from primetime.core.refusals import NotConfirmed
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import NotConfirmed
 
 
 @pytest.fixture(autouse=True)

@@ -8,7 +8,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.inventory import service_health
 from primetime.inventory.model import Inventory
-from primetime.machines.maintenance import health
+from primetime.maintenance import health
 from primetime.rolespec import Endpoint, RoleSettings
 from primetime.topology import parse
 

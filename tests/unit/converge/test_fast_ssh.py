@@ -19,7 +19,8 @@ from pyinfra.operations import files
 from primetime.converge.engine.joined_commands import MAX_COMMANDS, join, joined
 from primetime.converge.facts.fast_ssh import MAX_INLINE_BYTES, FastSSH
 from primetime.converge.facts.uncached import UncachedSSH
-from primetime.core import private_script, ssh
+from primetime.core import ssh
+from primetime.core.processes import private_script
 from primetime.core.ssh.remote_shell import RemoteShell
 
 

@@ -11,8 +11,8 @@ from pyinfra.api.state import StateStage
 from primetime import artifacts
 from primetime.converge.pyinfra_patches import full_name
 from primetime.core.paths import REPO
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec import group_data
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import from_data, settings_classes

@@ -17,8 +17,8 @@ from primetime.converge.removal.record import Record, Resources
 from primetime.converge.removal.steps import extended_record, host_change
 from primetime.core import deletion
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import SILENT
 from primetime.core.paths import REPO, process_folder
-from primetime.core.progress import SILENT
 from primetime.drivers.ssh import on_server
 from primetime.drivers.ssh.site import source_of_call
 from primetime.inventory.model import Inventory

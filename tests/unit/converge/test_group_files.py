@@ -13,10 +13,10 @@ from primetime.core import notices
 from primetime.core.errors import UsageError
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.records.project_files import ProjectFiles
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
 from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.ec2.resources.traffic import ingress
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec.settings import setting_names
 from primetime.topology import cloud_of, idle_settings, inventory_groups, load
 from primetime.topology.needed_settings import NEEDED_BY

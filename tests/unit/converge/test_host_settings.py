@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.topology import load, parse
-from primetime.workflows.host_settings import Replaced, find_host, list_settings
+from primetime.workflows.hosts.host_settings import Replaced, find_host, list_settings
 from tests.support.settings_files import declare
 
 GROUPS = {"cache": "redis", "edge": "collector"}

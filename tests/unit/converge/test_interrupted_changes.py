@@ -12,8 +12,8 @@ from primetime.converge.engine import run as engine
 from primetime.converge.engine.change_stream import ChangeStream
 from primetime.converge.engine.report import BEGINS, ConvergeReport
 from primetime.inventory.records import history
-from primetime.workflows import converge as workflow
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.lifecycle import converge as workflow
 from tests.support.guarded_cluster import GuardedCluster
 from tests.support.project_deploys import prepared, run
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import idle_settings
 from primetime.topology.logs import FILES, files_of
 from roles.logs.settings import LogsStore

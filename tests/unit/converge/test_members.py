@@ -21,7 +21,7 @@ from primetime.inventory.clients.redis import counting_host
 from primetime.inventory.host_data import host_data
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.records import cluster_record, member_record, open_steps
-from primetime.machines.maintenance import leaving_members
+from primetime.maintenance import leaving_members
 from primetime.topology import NodeSpec, membership, parse
 from primetime.topology.membership import JOURNALNODE, NAMENODE, ZOOKEEPER, Membership
 

@@ -15,8 +15,8 @@ from primetime.converge.engine.report import ConvergeReport, Failure, Planned
 from primetime.converge.origins import parts_of
 from primetime.converge.project_code.prediction import ProjectPredictor
 from primetime.core import ssh
-from primetime.core.masking import masked_output
-from primetime.core.progress import LONG_WAIT_S, Passing, prefixed, waiting
+from primetime.core.messages.masking import masked_output
+from primetime.core.messages.progress import LONG_WAIT_S, Passing, prefixed, waiting
 from primetime.core.terminal.console import Console
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import load
@@ -180,7 +180,7 @@ def test_a_pipe_gets_a_step_that_counts_only_now_and_then(counting_s, verbose, l
 
 @pytest.mark.parametrize(("limit_s", "kinds"), [(3600, [Passing]), (0, [Passing, str])])
 def test_a_wait_after_the_operations_lasts_only_if_it_is_long(monkeypatch, limit_s, kinds):
-    monkeypatch.setattr("primetime.core.progress.LONG_WAIT_S", limit_s)
+    monkeypatch.setattr("primetime.core.messages.progress.LONG_WAIT_S", limit_s)
     steps = []
     with waiting(steps.append, "waiting"):
         wait_for(lambda: len(steps) == len(kinds), "the steps")

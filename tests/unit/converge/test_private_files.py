@@ -10,8 +10,8 @@ from primetime.converge.dry_run.differences import Masks
 from primetime.converge.dry_run.plan import planned_operations
 from primetime.converge.engine.skip_dependents import parts_of
 from primetime.converge.project_code.prediction import ProjectPredictor
-from primetime.core import masking
-from primetime.core.masking import masked, masked_data
+from primetime.core.messages import masking
+from primetime.core.messages.masking import masked, masked_data
 from tests.support.project_deploys import prepared, run
 
 KEY = "-----BEGIN PRIVATE KEY-----\n{0}{0}\n{0}\n-----END PRIVATE KEY-----\n"

@@ -12,8 +12,9 @@ from primetime.converge import guest, systemd_unit
 from primetime.converge.project_code import loading
 from primetime.converge.removal.declared import declarations_of
 from primetime.converge.removal.record import Record
-from primetime.core import paths, project_modules
+from primetime.core import paths
 from primetime.core.errors import PrimetimeError
+from primetime.core.project_folder import project_modules
 from primetime.providers.ec2.boot import config_bundle
 from primetime.rolespec import role_folders
 from primetime.topology import load
@@ -165,7 +166,7 @@ def test_a_role_of_which_no_code_runs_gets_a_warning(project, line, is_applied):
 def test_any_output_becomes_messages_without_secrets():
     program = """import os
 from primetime.converge.engine.messages import Messages
-from primetime.core.masking import conceal
+from primetime.core.messages.masking import conceal
 messages = Messages()
 conceal("key", "hunter22")
 print("x" * 200_000, "hunter22")

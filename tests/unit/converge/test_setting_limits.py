@@ -10,9 +10,9 @@ from primetime.project.project_checks import declarations
 from primetime.rolespec import ranges
 from primetime.rolespec.settings import settings_classes
 from primetime.topology import NodeSpec, Topology, as_processes, load, parse, setting_limits
-from primetime.workflows.converge import converge
-from primetime.workflows.plan import plan
-from primetime.workflows.up import up
+from primetime.workflows.lifecycle.converge import converge
+from primetime.workflows.lifecycle.plan import plan
+from primetime.workflows.lifecycle.up import up
 from tests.support.absurd_settings import HUGE, TINY, list_numbers
 from tests.support.settings_files import declare
 

@@ -9,13 +9,13 @@ from primetime.converge.engine.recording import Recording
 from primetime.converge.engine.report import ConvergeReport, Failure
 from primetime.inventory import standing_notes
 from primetime.inventory.records import converge_record, datanode_removal
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
 from primetime.providers.base import Plan, provider_for
 from primetime.providers.local import state as local_state
-from primetime.workflows.converge import _list_new_notes
-from primetime.workflows.secrets import set_secret
-from primetime.workflows.unapplied_changes import with_unapplied_changes
+from primetime.providers.plan_warnings import plan_warnings
+from primetime.workflows.credentials.secrets import set_secret
+from primetime.workflows.lifecycle.converge import _list_new_notes
+from primetime.workflows.lifecycle.unapplied_changes import with_unapplied_changes
 from tests.support.settings_files import declare
 
 GROUPS = {"cache": "redis", "edge": "collector"}

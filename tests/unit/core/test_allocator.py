@@ -10,16 +10,16 @@ from primetime.core.paths import child_environment
 
 COUNT_A_POLL = """
 from types import SimpleNamespace
-from primetime.shows.polls.ballots import Scan
+from primetime.shows.polls.count.ballots import Scan
 from primetime.core.poll_spec import PollSpec
-from primetime.storage.polls.records import Mark, Poll
+from primetime.data.storage.polls.records import Mark, Poll
 
 spec = PollSpec({"a": "Anna", "b": "Ben"})
 list(Scan(Poll("quiz", "final", spec, Mark(1, spec))).parts(SimpleNamespace(parallel_scans=1), []))
 """
 READ_FOR_A_BACKUP = """
 from types import SimpleNamespace
-from primetime.backup.cells import scanned_rows
+from primetime.data.backup.cells import scanned_rows
 
 list(scanned_rows(SimpleNamespace(pages=lambda *_: []), "events"))
 """

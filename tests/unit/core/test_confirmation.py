@@ -1,8 +1,8 @@
 import pytest
 
 from primetime.core import notices
-from primetime.core.confirmation import answering, ask_with, confirm
-from primetime.core.refusals import NotConfirmed, Unanswered
+from primetime.core.guards.confirmation import answering, ask_with, confirm
+from primetime.core.guards.refusals import NotConfirmed, Unanswered
 
 
 @pytest.fixture(autouse=True)

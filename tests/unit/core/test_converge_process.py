@@ -2,9 +2,9 @@
 
 import pytest
 
-from primetime.core import converge_process
-from primetime.core.converge_process import start_runner, starting_early
 from primetime.core.paths import PROJECT_VARIABLE
+from primetime.core.processes import converge_process
+from primetime.core.processes.converge_process import start_runner, starting_early
 
 
 @pytest.fixture

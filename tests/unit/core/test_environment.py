@@ -24,7 +24,7 @@ def test_a_command_writes_the_same_files_in_any_shell(tmp_path):
 def test_an_archive_is_no_more_public_than_the_callers_umask_allows(tmp_path, umask, modes):
     program = (
         "import sys; from primetime.cli.environment import normalise; normalise(); "
-        "from primetime.archive.places import open_destination; open_destination(sys.argv[1]).write('a/b/c', b'')"
+        "from primetime.data.archive.places import open_destination; open_destination(sys.argv[1]).write('a/b/c', b'')"
     )
     subprocess.run([sys.executable, "-c", program, tmp_path / "out" / "archive"], cwd=REPO, umask=umask, check=True)
     assert {path.stat().st_mode & 0o777 for path in (tmp_path / "out").rglob("*")} == modes

@@ -13,7 +13,7 @@ from primetime.certificates.dns import AtProvider
 from primetime.core import http_client
 from primetime.core.error_text import describe
 from primetime.core.errors import PrimetimeError
-from primetime.storage.counts.client import Login, through_sentinels
+from primetime.data.storage.counts.client import Login, through_sentinels
 
 DRIVER = DummyDNSDriver("key", "secret")
 

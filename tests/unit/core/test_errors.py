@@ -6,7 +6,7 @@ import pytest
 
 from primetime.cli.parser import Parser, reading
 from primetime.core.errors import PrimetimeError, Problem, UsageError, joined, prefixed
-from primetime.core.quantities import count
+from primetime.core.parsing.quantities import count
 
 
 def parts(error: PrimetimeError) -> tuple[str, str, str]:

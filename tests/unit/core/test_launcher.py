@@ -2,7 +2,7 @@
 
 import pytest
 
-from primetime.core import launcher
+from primetime.core.messages import launcher
 from primetime.topology import as_processes, load, processes
 
 PROVISION = "sh /opt/primetime-demo/primetime/vm/provision.sh"

@@ -13,16 +13,16 @@ from zlib import crc32
 import pytest
 
 from primetime.artifacts.loops import ensure
-from primetime.backup import cells as backup_cells
 from primetime.core.event import qualifier, ulid
 from primetime.core.native import loops
-from primetime.storage import classify
-from primetime.storage.counts import encoding
-from primetime.storage.hbase.cell_blocks import CellBlocks
-from primetime.storage.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES, split_into_puts
-from primetime.storage.hbase.key_values import KeyValues, in_pages
-from primetime.storage.hbase.multi_request import encoded
-from primetime.storage.spool.segment_stream import Move
+from primetime.data.backup import cells as backup_cells
+from primetime.data.storage import classify
+from primetime.data.storage.counts import encoding
+from primetime.data.storage.hbase.cell_blocks import CellBlocks
+from primetime.data.storage.hbase.encoding import CALL_BYTES, MAX_CELL_BYTES, split_into_puts
+from primetime.data.storage.hbase.key_values import KeyValues, in_pages
+from primetime.data.storage.hbase.multi_request import encoded
+from primetime.data.storage.spool.segment_stream import Move
 
 
 @pytest.fixture(autouse=True, params=["compiled", "python"])

@@ -5,9 +5,10 @@ import os
 
 import pytest
 
-from primetime.core import files, notices, outputs
+from primetime.core import files, notices
+from primetime.core.filesystem import outputs
 from primetime.topology import load
-from primetime.workflows.show_ready import check_readiness
+from primetime.workflows.shows.show_ready import check_readiness
 
 
 def test_a_share_without_modes_takes_an_output_but_no_secret(tmp_path, monkeypatch):

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from primetime.core import own_port
+from primetime.core.hosts import own_port
 
 NOBODY = 65534
 ASK = 'exec 3<>"/dev/tcp/127.0.0.1/$0"; echo hello >&3; "$@" <&3'

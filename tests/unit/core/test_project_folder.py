@@ -17,7 +17,7 @@ from primetime.cli import COMMANDS, _parser
 from primetime.converge.engine.working_folder import working_folder
 from primetime.core import paths
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.project_file import default_topology
+from primetime.core.project_folder.project_file import default_topology
 from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.local import ownership
 from primetime.rolespec.group_data import group_data

@@ -6,7 +6,7 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.core.proxy import Proxy
-from primetime.machines.notifications import Alertmanager, Routes
+from primetime.maintenance.notifications import Alertmanager, Routes
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value

@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.core.quantities import count, position, seconds
+from primetime.core.parsing.quantities import count, position, seconds
 
 
 @pytest.mark.parametrize(

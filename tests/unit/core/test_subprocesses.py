@@ -7,12 +7,12 @@ import sys
 from pathlib import Path
 
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from tests.support.waiting import wait_for
 
 PARENT = """
 import subprocess, time
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 print(subprocess.Popen(dies_with_parent(["sleep", "300"])).pid, flush=True)
 time.sleep(300)
 """

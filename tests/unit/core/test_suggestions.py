@@ -1,6 +1,6 @@
 """A misspelt word gets the most similar name, and an unrelated word gets none."""
 
-from primetime.core.suggestions import suggestion
+from primetime.core.messages.suggestions import suggestion
 
 
 def test_only_a_similar_name_is_suggested() -> None:

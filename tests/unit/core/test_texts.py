@@ -22,7 +22,7 @@ def test_a_translation_has_all_keys_and_forms_and_no_unknown_placeholder(languag
 
 
 def test_every_key_in_the_source_exists() -> None:
-    paths = [path for folder in ("stage", "shows/report", "core/html") for path in (PACKAGE / folder).rglob("*")]
+    paths = [path for folder in ("shows/stage", "shows/report", "core/html") for path in (PACKAGE / folder).rglob("*")]
     files = [path for path in paths if path.suffix in (".py", ".js", ".html", ".j2")]
     source = "".join(path.read_text() for path in files)
     keys = set(

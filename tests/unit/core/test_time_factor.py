@@ -11,8 +11,8 @@ from primetime.core import waiting
 from primetime.core.files import write_text
 from primetime.core.ssh import proxy as ssh_proxy
 from primetime.core.ssh.forward import forward
-from primetime.storage.counts.client import Login, connect
-from primetime.storage.hbase import rpc
+from primetime.data.storage.counts.client import Login, connect
+from primetime.data.storage.hbase import rpc
 
 
 @pytest.fixture(autouse=True)

@@ -7,8 +7,9 @@ import threading
 import pytest
 
 from primetime.cli import _parser, status, status_report
-from primetime.core import ssh, urgency
+from primetime.core import ssh
 from primetime.core.files import write_text
+from primetime.core.hosts import urgency
 from primetime.core.ssh import logins as ssh_logins
 from primetime.core.ssh.forward import forward
 from primetime.core.terminal.console import Console

@@ -1,6 +1,6 @@
 import pytest
 
-from primetime.core.verdict import Outcome, Verdict
+from primetime.core.records.verdict import Outcome, Verdict
 
 PROVED, FAILED, UNKNOWN = Verdict.proved("2 spools"), Verdict.failed("a gap"), Verdict.not_proved("Redis is down")
 

@@ -7,12 +7,13 @@ from unittest.mock import create_autospec
 import pytest
 
 from primetime.converge import operations
-from primetime.core import project_file, version
+from primetime.core import version
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from primetime.core.project_folder import project_file
 from primetime.inventory.records import converge_record
 from primetime.topology import load
-from primetime.workflows import up_on_ec2
+from primetime.workflows.ec2 import up_on_ec2
 from tests.support.checkouts import RELEASES
 
 

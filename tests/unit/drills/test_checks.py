@@ -2,7 +2,7 @@
 
 import pytest
 
-from primetime.drills.checks import Times, longest_pause
+from primetime.shows.drills.checks import Times, longest_pause
 
 
 @pytest.mark.parametrize(

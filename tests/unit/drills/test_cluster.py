@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.drills import cluster
 from primetime.inventory import phones
+from primetime.shows.drills import cluster
 
 
 def test_a_failed_look_up_of_new_collectors_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,11 +12,11 @@ import roles
 from primetime.cli import drill, init
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED
 from primetime.core.terminal.console import Console
-from primetime.drills import feature, preconditions
-from primetime.drills.runner import Result, StepResult
-from primetime.drills.steps import DEFINITIONS
+from primetime.shows.drills import feature, preconditions
+from primetime.shows.drills.runner import Result, StepResult
+from primetime.shows.drills.steps import DEFINITIONS
 from primetime.topology import Topology, load, parse
 
 EC2 = ("--ec2", "--region", "eu-west-1", "--image", "ami-0123456789abcdef1", "--controllers", "203.0.113.7/32")

@@ -7,7 +7,7 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
-from primetime.drills import feature, sentences, steps
+from primetime.shows.drills import feature, sentences, steps
 
 EXAMPLE = """\
 Scenario: the store loses a host during the final vote

@@ -8,9 +8,9 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.event import ulid
-from primetime.drills import replay
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Plan
+from primetime.shows.drills import replay
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Plan
 from tests.support.hbase.memory_hbase import ReadHbase
 
 PLAN = Plan("drill", 1, 60, start_pos_ms=120_000)

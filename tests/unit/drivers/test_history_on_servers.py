@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.history import Entry, encode
+from primetime.core.records.history import Entry, encode
 from primetime.drivers.ssh import history
 from primetime.drivers.ssh.login import Server
 from primetime.drivers.ssh.site import OURS, ReachedServer

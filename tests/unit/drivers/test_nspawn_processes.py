@@ -15,7 +15,7 @@ from tests.support.waiting import wait_until_blocked
 # Waits without end for a host that accepts connections but never greets, with the handlers of the command line.
 WAITS = """
 import signal, socket, sys, types
-from primetime.core import interrupts
+from primetime.core.processes import interrupts
 from primetime.drivers.nspawn import machine, ssh, state
 
 server = socket.create_server(("127.0.0.1", 0))

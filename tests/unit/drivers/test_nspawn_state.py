@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.core import file_lock
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import file_lock
 from primetime.drivers.nspawn import cgroup, commands, machine, ssh, state
 from primetime.drivers.nspawn.state import Network, NodeRecord
 from primetime.providers.doctor.leftovers import list_leftovers

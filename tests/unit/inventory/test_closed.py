@@ -6,7 +6,7 @@ from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.inventory.firewall import ANY
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.machines.plan_warnings import plan_warnings
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import parse
 
 DEMO = (REPO / "inventories/demo.yml").read_text()

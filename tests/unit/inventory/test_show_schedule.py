@@ -15,8 +15,8 @@ import yaml
 
 from bench.ports import free_port
 from primetime.agents import metrics_server
-from primetime.core import recurrence
 from primetime.core.paths import REPO
+from primetime.core.shows import recurrence
 from primetime.inventory.show_schedule import showtimes
 from primetime.topology import Topology, load, parse
 from primetime.topology.ec2.schedule import size_at

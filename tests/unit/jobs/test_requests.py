@@ -14,9 +14,9 @@ import pytest
 import yaml
 
 from primetime import artifacts
-from primetime.archive.places import BucketAccess, open_destination
-from primetime.core import job_calls
 from primetime.core.paths import PACKAGE
+from primetime.core.processes import job_calls
+from primetime.data.archive.places import BucketAccess, open_destination
 from primetime.drivers.aws.errors import PermissionMissing, Refusal
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.jobs import arguments, channel, host_inventory, host_process, marker, messages
@@ -28,17 +28,10 @@ from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 MODULES = [
     f"primetime.workflows.{name}"
     for name in (
-        "archive",
-        "backup",
-        "delete_shows",
-        "forget",
-        "ledger",
-        "restore",
-        "show_report",
-        "unsaved_tables",
-        "warehouse",
+        *("data.archive", "data.backup", "data.delete_shows", "data.forget", "data.ledger", "data.restore"),
+        *("data.warehouse", "shows.show_report", "guards.unsaved_tables"),
     )
-] + ["primetime.shows.polls.count_jobs", "primetime.shows.ready.services"]
+] + ["primetime.shows.polls.count.count_jobs", "primetime.shows.ready.services"]
 
 
 def hosts_of(topology):
@@ -56,6 +49,7 @@ def test_only_a_distant_cluster_gets_the_programs_of_jobs():
 def test_the_bundle_has_all_code_that_jobs_import(tmp_path):
     (tmp_path / "primetime").mkdir()
     for name in artifacts.JOBS.code:
+        (tmp_path / "primetime" / name).parent.mkdir(exist_ok=True)
         (tmp_path / "primetime" / name).symlink_to(PACKAGE / name)
     script = f"import sys; sys.modules['roles'] = None; import primetime.jobs.host_process, {', '.join(MODULES)}"
     subprocess.run([sys.executable, "-B", "-c", script], cwd=tmp_path, check=True)

@@ -2,13 +2,13 @@
 
 import pytest
 
-from primetime.backup.cells import scanned
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.ledger import accepted_losses, after_restore
-from primetime.ledger.segment_status import Discrepancy, reconcile_segments
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, LOST, OPEN, Ledger, Row, everything
+from primetime.data.backup.cells import scanned
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, LOST, OPEN, Ledger, Row, everything
+from primetime.shows.ledger import accepted_losses, after_restore
+from primetime.shows.ledger.segment_status import Discrepancy, reconcile_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.shipping import MemoryHbase
 
 SOURCE, BACKUP = "S-w00", "2026-11-21T230000Z"

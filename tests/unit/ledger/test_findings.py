@@ -8,13 +8,13 @@ import pytest
 import redis
 
 from primetime.core import ssh
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, GATED, OPEN, Row
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.ledger import check, rehearsal_check, spool_survey
-from primetime.ledger.report import Report, text_lines
-from primetime.ledger.segment_status import reconcile_segments
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, GATED, OPEN, Row
+from primetime.shows.ledger import check, rehearsal_check, spool_survey
+from primetime.shows.ledger.report import Report, text_lines
+from primetime.shows.ledger.segment_status import reconcile_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from primetime.topology import parse
 from tests.support.ledger_checks import redis_with
 from tests.support.shipping import SPOOL, MemoryHbase

@@ -8,15 +8,15 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.agents.shipper import spool_recorder
-from primetime.archive.places import open_destination
-from primetime.backup.taking import Shrunk
-from primetime.backup.vault import Vault
-from primetime.rehearsal.read_back import ShippedCounter
-from primetime.shows import retention
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.tables import digests, forgotten, ledger_merge, spool_records
-from primetime.storage.tables.ledger import events_read, scan_rows
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.data.archive.places import open_destination
+from primetime.data.backup.taking import Shrunk
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.tables import digests, forgotten, ledger_merge, spool_records
+from primetime.data.storage.tables.ledger import events_read, scan_rows
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.shows.erasure import retention
+from primetime.shows.rehearsal.read_back import ShippedCounter
 from tests.support.backups import KEY, SHOWS, Store, back_up
 from tests.support.ledger_checks import checked, kinds, restore, ship
 from tests.support.shipping import SHOW, SPOOL, ShipperKilled, Writer, event

@@ -7,15 +7,15 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, LOST, Row
 from primetime.inventory.model import STOPPED, Inventory
-from primetime.ledger import check, dead_letters, spool_survey
-from primetime.ledger.recount_from_hbase import Counts
-from primetime.ledger.report import Report, text_lines
-from primetime.ledger.segment_status import Account, Accounts
-from primetime.ledger.warehouse import check as warehouse_check
-from primetime.ledger.warehouse import status
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, LOST, Row
+from primetime.shows.ledger import check, dead_letters, spool_survey
+from primetime.shows.ledger.recount_from_hbase import Counts
+from primetime.shows.ledger.report import Report, text_lines
+from primetime.shows.ledger.segment_status import Account, Accounts
+from primetime.shows.ledger.warehouse import check as warehouse_check
+from primetime.shows.ledger.warehouse import status
 from primetime.topology import parse
 from tests.support.aws.answers import Answers
 from tests.support.shipping import SHOW, SPOOL, event

@@ -2,11 +2,11 @@
 
 import pytest
 
-from primetime.ledger import reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.counts import catch_up
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, OPEN, Row
+from primetime.data.storage.counts import catch_up
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, OPEN, Row
+from primetime.shows.ledger import reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 
 
 @pytest.mark.parametrize(

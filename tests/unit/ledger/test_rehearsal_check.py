@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from primetime.core.event import ulid
-from primetime.ledger.rehearsal_check import recent_runs
-from primetime.rehearsal.ids import new_run
+from primetime.shows.ledger.rehearsal_check import recent_runs
+from primetime.shows.rehearsal.ids import new_run
 
 BORN_MS = 1_790_000_000_000
 SOURCES = [f"{ulid(BORN_MS + 5000, 3)}-w00", f"{ulid(BORN_MS, 3)}-w01", "w00"]

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import open_destination
-from primetime.backup.vault import Vault
-from primetime.core.verdict import Outcome
-from primetime.ledger import accepted_losses
-from primetime.storage.hbase.thrift_gateway import NoSuchTable
-from primetime.storage.tables import ledger_merge
+from primetime.core.records.verdict import Outcome
+from primetime.data.archive.places import open_destination
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.hbase.thrift_gateway import NoSuchTable
+from primetime.data.storage.tables import ledger_merge
+from primetime.shows.ledger import accepted_losses
 from tests.support.backups import KEY, Store, back_up
 from tests.support.ledger_checks import checked, drop_events, kinds, restore, ship
 from tests.support.recorded_data import put_cells

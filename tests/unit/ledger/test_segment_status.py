@@ -9,11 +9,11 @@ import pytest
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.spool_survey import survey
-from primetime.ledger.report import Report, text_lines
-from primetime.ledger.segment_status import Accounts, reconcile_segments
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.tables.ledger import CORRUPT, DONE, LOST, Row, everything
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.tables.ledger import CORRUPT, DONE, LOST, Row, everything
+from primetime.shows.ledger.report import Report, text_lines
+from primetime.shows.ledger.segment_status import Accounts, reconcile_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.shipping import RECEIVED_MS, SPOOL, MemoryHbase, Writer, event, record
 
 SOURCE = f"{SPOOL}-w00"

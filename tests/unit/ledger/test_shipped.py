@@ -5,11 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.ledger import redis_progress, shipped
-from primetime.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Accounts, Discrepancy
-from primetime.ledger.spool_survey import SurveyedSegment, SurveyedSpool
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import ACCEPTED, CORRUPT, DONE, GATED, LOST, OPEN, RESTORED, TABLE, Row
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import ACCEPTED, CORRUPT, DONE, GATED, LOST, OPEN, RESTORED, TABLE, Row
+from primetime.shows.ledger import redis_progress, shipped
+from primetime.shows.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Accounts, Discrepancy
+from primetime.shows.ledger.spool_survey import SurveyedSegment, SurveyedSpool
 from tests.support.shipping import SPOOL, MemoryHbase
 
 SINCE_MS, UNTIL_MS = 10_005, 20_000

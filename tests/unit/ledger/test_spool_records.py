@@ -9,15 +9,15 @@ from primetime.agents.guard.decision import Action, InstanceState, decide
 from primetime.agents.shipper import spool_recorder
 from primetime.agents.shipper.spool_recorder import SpoolRecorder
 from primetime.converge.removal import drains
-from primetime.core.verdict import Outcome
-from primetime.ledger import accepted_losses, vanished_spools
-from primetime.ledger.accounts import read_accounts
-from primetime.ledger.redis_progress import RedisProgress
-from primetime.ledger.shipped import STALLED_AFTER_READS, check_shipped, wait_for_backlog
-from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.core.records.verdict import Outcome
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables.spool_records import SpoolRecord
 from primetime.providers.ec2.boot import bootstrap
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables.spool_records import SpoolRecord
+from primetime.shows.ledger import accepted_losses, vanished_spools
+from primetime.shows.ledger.accounts import read_accounts
+from primetime.shows.ledger.redis_progress import RedisProgress
+from primetime.shows.ledger.shipped import STALLED_AFTER_READS, check_shipped, wait_for_backlog
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.ledger_checks import checked, kinds, ship, surveying
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, Writer, event
 
@@ -139,7 +139,7 @@ def test_the_wait_for_a_backlog_ends_when_it_is_shipped_or_stalls(hbase, tmp_pat
     shipped, pauses = check_shipped(hbase, surveying(tmp_path), SHOW, RECEIVED_MS), []
     if is_shipping:
         ship(tmp_path, hbase)
-    monkeypatch.setattr("primetime.ledger.shipped.pause", pauses.append)
+    monkeypatch.setattr("primetime.shows.ledger.shipped.pause", pauses.append)
     wait_for_backlog(hbase, SHOW, shipped, float("inf"))
     assert (shipped.read, shipped.backlog, len(pauses)) == (1, 1, looks)
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 import pytest
 
 from primetime.core.event import SALTS, ulid
-from primetime.ledger import check, rehearsal_check
-from primetime.ledger.report import text_lines
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.rehearsal import certificate
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.record import Record
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, Tally
+from primetime.shows.ledger import check, rehearsal_check
+from primetime.shows.ledger.report import text_lines
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.rehearsal import certificate
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, Tally
 from tests.support.hbase.memory_hbase import ReadHbase
 
 SENT, ACKNOWLEDGED = 3000, 2000

@@ -7,16 +7,16 @@ from unittest.mock import Mock
 import pytest
 
 from primetime import cli
-from primetime.archive.shows import Written
 from primetime.cli import archive as command
 from primetime.core import notices
 from primetime.core.terminal.console import Console
-from primetime.ledger import unread_segments
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import ledger
+from primetime.data.archive.shows import Written
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import ledger
+from primetime.shows.ledger import unread_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from primetime.topology import load
-from primetime.workflows import archive
+from primetime.workflows.data import archive
 from tests.support.ledger_checks import ship, surveying
 from tests.support.polls import ballot
 from tests.support.shipping import SHOW, MemoryHbase, Writer

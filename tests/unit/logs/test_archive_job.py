@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.standalone.logs import room
-from primetime.archive import logs
-from primetime.archive.places import Folder
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive import logs
+from primetime.data.archive.places import Folder
 from primetime.logs import archive_job
 from tests.support.log_store import DAMAGED, install_journalctl, write_journal
 

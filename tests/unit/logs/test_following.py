@@ -16,7 +16,7 @@ from primetime.core.paths import REPO
 from primetime.inventory.model import STOPPED
 from primetime.inventory.selection import Selection
 from primetime.logs import query
-from primetime.workflows import logs
+from primetime.workflows.hosts import logs
 from tests.support.log_store import inventory
 from tests.support.waiting import stretch
 
@@ -25,7 +25,7 @@ LINE = json.dumps({"__REALTIME_TIMESTAMP": "2000000000", "MESSAGE": "hello"})
 FOLLOW = """
 import signal, sys
 from primetime import cli
-from primetime.workflows import logs
+from primetime.workflows.hosts import logs
 from tests.support.log_store import inventory
 
 signal.signal(signal.SIGINT, signal.default_int_handler)

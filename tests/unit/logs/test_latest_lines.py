@@ -16,7 +16,7 @@ from primetime.logs import query
 from primetime.logs.line import Line
 from primetime.logs.reading import merge_copies
 from primetime.topology import NodeSpec, load
-from primetime.workflows import logs
+from primetime.workflows.hosts import logs
 
 QUERY = query.Query(datetime.fromtimestamp(1000, UTC))
 

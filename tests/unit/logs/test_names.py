@@ -8,7 +8,7 @@ from primetime.cli import _run, journal
 from primetime.core.terminal.console import Console
 from primetime.logs.names import Named, sort_names
 from primetime.topology import load
-from primetime.workflows.logs import LogsRead
+from primetime.workflows.hosts.logs import LogsRead
 
 REDIS = ["primetime-redis", "primetime-redis-exporter"]
 

@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from primetime.core import journal
+from primetime.core.messages import journal
 from primetime.core.paths import REPO
 from primetime.drivers.processes.node import ProcessNode, Service
 from primetime.drivers.processes.supervisor import Supervised
@@ -14,7 +14,7 @@ from tests.support.waiting import wait_for
 PROGRAM = f"""
 import logging, sys, threading
 sys.path.insert(0, {str(REPO)!r})
-from primetime.core import journal
+from primetime.core.messages import journal
 journal.log_to(sys.stdout)
 logging.warning("first\\nsecond")
 journal.write("fine")

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.verdict import Verdict
+from primetime.core.records.verdict import Verdict
 from primetime.drivers.aws.autoscaling_types import ScheduledAction
 from primetime.project.aws_trial import declaration, steps
 

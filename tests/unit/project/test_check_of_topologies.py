@@ -5,9 +5,9 @@ import sys
 import pytest
 import yaml
 
-from primetime.core import project_file
 from primetime.core.errors import UsageError
 from primetime.core.paths import using_project
+from primetime.core.project_folder import project_file
 from primetime.project.project_checks import declarations
 from primetime.topology import parse
 from tests.support.guarded_cluster import declaration

@@ -21,7 +21,7 @@ from primetime.converge.removal.record import Resources
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO, role_folders
-from primetime.core.steps import FAILED, OK, Step
+from primetime.core.records.steps import FAILED, OK, Step
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.logs.query import STORE_FOLDER

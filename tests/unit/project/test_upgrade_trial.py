@@ -14,7 +14,7 @@ import yaml
 from primetime.cli import _parser, validate
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, REPO, cache
-from primetime.core.steps import Step
+from primetime.core.records.steps import Step
 from primetime.core.terminal.console import Console
 from primetime.project.git_history import merge_base
 from primetime.project.role_matrix.steps import THIS

@@ -23,7 +23,7 @@ from primetime.providers.local.changes import undeclared_sentence
 from primetime.providers.servers import checks
 from primetime.providers.servers.provider import ServersProvider
 from primetime.topology import advice
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.docs.operations_page import OPERATIONS, RUNBOOKS, page
 from tests.support.guarded_cluster import ADMITTED, GuardedCluster
 
@@ -54,8 +54,8 @@ def servers(tmp_path, monkeypatch, capsys, no_local_hosts):
 
     monkeypatch.setattr(Site, "survey", survey)
     monkeypatch.setattr(Site, "record_servers", lambda _, servers: setattr(cluster, "claimed", list(servers)))
-    monkeypatch.setattr("primetime.workflows.up.changing", changing)
-    monkeypatch.setattr("primetime.workflows.down.changing", changing)
+    monkeypatch.setattr("primetime.workflows.lifecycle.up.changing", changing)
+    monkeypatch.setattr("primetime.workflows.lifecycle.down.changing", changing)
     return cluster
 
 

@@ -13,8 +13,8 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
 from primetime.inventory.model import HostAccess, HostsDown, Inventory
 from primetime.inventory.records import datanode_removal, member_record
-from primetime.machines.maintenance import datanodes, handover, health, leaving_members, retirement, silences
-from primetime.machines.maintenance.drain import drain
+from primetime.maintenance import datanodes, handover, health, leaving_members, retirement, silences
+from primetime.maintenance.drain import drain
 from primetime.providers import decommission
 from primetime.providers.local import changes, hosts
 from primetime.topology import parse

@@ -13,12 +13,12 @@ from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.records import cluster_record, datanode_removal
-from primetime.machines.maintenance import datanodes, health
+from primetime.maintenance import datanodes, health
 from primetime.providers import decommission as leaving
 from primetime.providers.decommission import leave
 from primetime.rolespec.datanode_lists import EXCLUDE, INCLUDE
 from primetime.topology import Topology, load, parse
-from primetime.workflows.down import plan_down
+from primetime.workflows.lifecycle.down import plan_down
 
 EXTRA = """\
 name: extra

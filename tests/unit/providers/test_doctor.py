@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from primetime.artifacts import jars
-from primetime.core import disk_space
 from primetime.core.errors import PrimetimeError
+from primetime.core.filesystem import disk_space
 from primetime.drivers.nspawn import network
 from primetime.providers.doctor import BROKEN, OK, WARNING, all_of, blocking, host, prerequisites
 from primetime.providers.doctor.facts import DiskNeed, Facts, _find_subnet

@@ -14,7 +14,7 @@ from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.drivers.aws.errors import InUse, NoCapacity, NotFound, refused
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import cluster_record, datanode_removal
-from primetime.machines.maintenance import datanodes, handover, health, leaving_members, retirement
+from primetime.maintenance import datanodes, handover, health, leaving_members, retirement
 from primetime.providers.ec2 import generators, undeclared, up_down
 from primetime.providers.ec2.billing.prices import Bill
 from primetime.providers.ec2.boot import golden_images, user_data

@@ -15,8 +15,8 @@ from primetime.converge.removal.record import Record, Resources
 from primetime.converge.removal.refusals import RECOMPUTED, REPLICATED
 from primetime.core import notices, paths, ssh
 from primetime.core.errors import UsageError
-from primetime.core.progress import SILENT
-from primetime.core.refusals import DataProtected
+from primetime.core.guards.refusals import DataProtected
+from primetime.core.messages.progress import SILENT
 from primetime.drivers.ssh.site import OURS, ReachedServer, Site
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.providers import ExistingHost

@@ -8,8 +8,9 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from primetime.core import file_lock, ssh
-from primetime.core.refusals import Locked
+from primetime.core import ssh
+from primetime.core.filesystem import file_lock
+from primetime.core.guards.refusals import Locked
 from primetime.drivers.aws.errors import AlreadyExists
 from primetime.drivers.ssh import lock as on_servers
 from primetime.drivers.ssh.site import OURS, UNREACHABLE, ReachedServer, Site

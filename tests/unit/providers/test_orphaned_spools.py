@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from primetime.data.storage.spool.directory import Spool
 from primetime.drivers.nspawn import state, volumes
 from primetime.drivers.nspawn.state import Network, NodeRecord
 from primetime.providers.local import orphaned_spools
-from primetime.storage.spool.directory import Spool
 from tests.support.shipping import SPOOL, Writer, event
 from tests.support.suite.capabilities import lacks
 

@@ -13,11 +13,11 @@ from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
 from primetime.project.aws_trial import cleanup
 from primetime.providers.ec2.demo.resources import Demo
 from primetime.providers.local import hosts
-from primetime.shows import retention
+from primetime.shows.erasure import retention
 from primetime.topology import NodeSpec, load
 from primetime.topology.shows import schedule
 from primetime.topology.shows.declared_shows import Show
-from primetime.workflows import delete_shows
+from primetime.workflows.data import delete_shows
 from primetime.workflows.guards import air
 from tests.support.aws.answers import Answers
 

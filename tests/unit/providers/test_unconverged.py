@@ -9,9 +9,9 @@ from bench.ports import free_port
 from primetime.cli import _parser, events
 from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
-from primetime.ledger import check
+from primetime.data.storage.hbase import Hbase
 from primetime.providers import unconverged
-from primetime.storage.hbase import Hbase
+from primetime.shows.ledger import check
 from primetime.topology import load
 
 ANSWERS = {"store-1": "never\n", "store-2": "", "third-1": "never\n"}  # no other host answers
@@ -69,7 +69,7 @@ def test_hbase_is_waited_for_only_if_one_of_its_gateways_was_converged(monkeypat
 
     asked, pauses = [], []
     monkeypatch.setattr(unconverged, "find", find)
-    monkeypatch.setattr("primetime.storage.tables.events.pause", pause)
+    monkeypatch.setattr("primetime.data.storage.tables.events.pause", pause)
     advice = r"refused.*: store-1, store-2, third-1 were never converged: run .* converge"
     ending = "it still waits" if converged else advice
     with pytest.raises(PrimetimeError, match=ending):

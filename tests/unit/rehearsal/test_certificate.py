@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal.certificate import Certificate, certify, check
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.machine_load import MachineLoad
-from primetime.rehearsal.plan import BYTES_VERSION, Burst, Plan
-from primetime.rehearsal.read_back import StoredEvents
-from primetime.rehearsal.record import Record
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, Tally
+from primetime.shows.rehearsal.certificate import Certificate, certify, check
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.machine_load import MachineLoad
+from primetime.shows.rehearsal.plan import BYTES_VERSION, Burst, Plan
+from primetime.shows.rehearsal.read_back import StoredEvents
+from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, Tally
 from tests.support.hbase.memory_hbase import ReadHbase
 
 BURST = Burst("01M7YFS0TCSDYY42QP", Plan("quiz-20261121", 200, 5, batch=10))

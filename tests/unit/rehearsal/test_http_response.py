@@ -2,7 +2,7 @@
 
 import pytest
 
-from primetime.rehearsal.http_response import parse
+from primetime.shows.rehearsal.http_response import parse
 
 REFUSED = b"HTTP/1.1 400 Bad Request\r\nContent-Length: 12\r\n\r\nevent 3: no "
 CHUNKED = b"HTTP/1.1 400 Bad Request\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nevent\r\n7\r\n 3: no \r\n0\r\n\r\n"

@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.core.event import ULID
-from primetime.rehearsal.ids import MAX_UPDATES, RUN_LENGTH, event_id, new_run, number_of, numbers_of, started_ms
+from primetime.shows.rehearsal.ids import MAX_UPDATES, RUN_LENGTH, event_id, new_run, number_of, numbers_of, started_ms
 
 RUN = b"01M7YFS0TCSDYY42QP"
 

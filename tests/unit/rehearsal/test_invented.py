@@ -5,12 +5,12 @@ import subprocess
 
 import pytest
 
-from primetime.drills.replay import disguised
-from primetime.rehearsal import invented
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.load_plans import Load, new_name
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.steady_phones import SteadyPhones
+from primetime.shows.drills.replay import disguised
+from primetime.shows.rehearsal import invented
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.load_plans import Load, new_name
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.steady_phones import SteadyPhones
 from tests.support.shipping import event
 
 RUN, PLAN = new_run(1), Plan("quiz", 10**8, 5)

@@ -8,9 +8,9 @@ import pytest
 from primetime.cli import _run
 from primetime.core.errors import NotAsDeclared
 from primetime.core.terminal.console import Console
-from primetime.drills import checks, preconditions
-from primetime.drills.cluster import Cluster
-from primetime.drills.traffic import BurstTraffic
+from primetime.shows.drills import checks, preconditions
+from primetime.shows.drills.cluster import Cluster
+from primetime.shows.drills.traffic import BurstTraffic
 from primetime.topology import parse
 from primetime.topology.shows import series
 from tests.support.hbase.memory_hbase import ReadHbase

@@ -8,7 +8,7 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.event import MAX_POS_MS, ULID
-from primetime.rehearsal.load_plans import FORMATS, Load, new_name, plan
+from primetime.shows.rehearsal.load_plans import FORMATS, Load, new_name, plan
 
 NAME = new_name(1_800_000_000_000)
 TARGETS = [("collector-1.example", 8443), ("collector-2.example", 8443)]

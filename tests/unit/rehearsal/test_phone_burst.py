@@ -8,9 +8,9 @@ import pytest
 
 from bench.phones import CLOCK_ERROR_MS, DELAYS_MS, PhoneBurst, read_assignment
 from primetime.core.event import ULID, ulid_time_ms
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.worker_messages import WorkerAssignment
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.worker_messages import WorkerAssignment
 
 START_MS = 1_800_000_000_000
 PLAN = Plan("quiz", 2000, 5, poll="final")

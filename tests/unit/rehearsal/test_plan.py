@@ -10,8 +10,8 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.core.event import SHOW, ULID
-from primetime.rehearsal.plan import Burst, Plan, usual_connections
-from primetime.rehearsal.worker_messages import WorkerAssignment
+from primetime.shows.rehearsal.plan import Burst, Plan, usual_connections
+from primetime.shows.rehearsal.worker_messages import WorkerAssignment
 
 SHOW_NAME = "quiz-20261121"
 

@@ -6,8 +6,8 @@ from dataclasses import asdict
 
 import pytest
 
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 VOTES = 20_000
 CHOICES = ('Zoé "100%" Lefèvre', "-b", "c\\d", "4")

@@ -6,10 +6,10 @@ from collections.abc import Callable
 import pytest
 
 from primetime.core.event import SALTS, qualifier
-from primetime.rehearsal import read_back
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.read_back import ShippedCounter, StoredEvents, count_duplicates, wait_until_readable
-from primetime.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.shows.rehearsal import read_back
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.read_back import ShippedCounter, StoredEvents, count_duplicates, wait_until_readable
 from tests.support.hbase.memory_hbase import ReadHbase
 
 BURST = Burst("01M7YFS0TCSDYY42QP", Plan("quiz-20261121", 200, 5, batch=10))

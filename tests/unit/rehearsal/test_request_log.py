@@ -2,10 +2,10 @@
 
 import pytest
 
-from primetime.rehearsal import request_log as book_module
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.request_log import RequestLog
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
+from primetime.shows.rehearsal import request_log as book_module
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.request_log import RequestLog
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
 
 START = 1000.0
 

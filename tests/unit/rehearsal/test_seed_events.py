@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from primetime.core.event import MAX_POS_MS, ULID
-from primetime.rehearsal.ids import started_ms
-from primetime.rehearsal.seeding import seed_events
-from primetime.storage.classify import Rejected, select
+from primetime.data.storage.classify import Rejected, select
+from primetime.shows.rehearsal.ids import started_ms
+from primetime.shows.rehearsal.seeding import seed_events
 
 pytestmark = pytest.mark.merge
 

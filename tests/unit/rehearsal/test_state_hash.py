@@ -6,10 +6,10 @@ from functools import cache
 import pytest
 
 from primetime.core.event import digest, row_key
-from primetime.rehearsal.seeding import state_hash
-from primetime.rehearsal.seeding.state_hash import Seeded
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.dead_letters import DeadLetter
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.dead_letters import DeadLetter
+from primetime.shows.rehearsal.seeding import state_hash
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from tests.support.hbase.memory_hbase import ReadHbase
 
 SHOW = "quiz-20261114"

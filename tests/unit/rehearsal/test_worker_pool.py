@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, Tally, WorkerAssignment, merge
-from primetime.rehearsal.worker_pool import processes, shares
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, Tally, WorkerAssignment, merge
+from primetime.shows.rehearsal.worker_pool import processes, shares
 
 ONE = Tally(bytes([ACKED, REFUSED]), 10.0, 12.0, [10, 0], {5: 1}, {"400 no": 1}, 2, [(12.0, 0)])
 TWO = Tally(bytes([ACKED, UNANSWERED]), 9.5, 12.5, [5, 5, 5], {5: 2, 90: 1}, {"400 no": 1, "413": 1}, 0, [(12.5, 1)])

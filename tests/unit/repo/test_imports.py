@@ -51,7 +51,7 @@ def test_a_poll_on_servers_loads_no_code_that_checks_or_claims_them() -> None:
     assert not {"primetime.providers.doctor", "primetime.providers.servers.claims"} & loaded
 
 
-@pytest.mark.parametrize("module", ["cli.show, primetime.cli.show_capacity", "workflows.cluster_data"])
+@pytest.mark.parametrize("module", ["cli.show, primetime.cli.show_capacity", "workflows.guards.cluster_data"])
 def test_a_budget_and_the_guard_of_down_load_no_client_of_aws_or_redis(module: str) -> None:
     assert not {"libcloud", "redis"} & loaded_by(f"primetime.{module}")
 

@@ -17,34 +17,31 @@ pytestmark = pytest.mark.merge
 
 # From the bottom up; primetime/__init__.py says what each is for.
 ORDER = (
-    *(
-        "core",
-        "rolespec",
-        "artifacts",
-        "drivers",
-        "storage",
-        "agents",
-        "archive",
-        "backup",
-        "certificates",
-        "topology",
-        "health",
-        "inventory",
-    ),
-    *("logs", "jobs", "converge", "verify", "machines", "providers", "rehearsal", "ledger", "shows"),
-    *("workflows", "stage", "drills", "project", "cli"),
+    *("core", "rolespec", "artifacts", "drivers", "data.storage", "agents", "data", "certificates", "topology"),
+    *("health", "inventory", "logs", "jobs", "converge", "verify", "maintenance", "providers"),
+    *("shows.rehearsal", "shows.ledger", "shows", "workflows", "shows.polls.actions", "shows.stage", "shows.drills"),
+    *("project", "cli"),
 )
 
 # The areas of CONTRIBUTING.md.
 AREAS = {
     "provisioning": {
         *("core", "rolespec", "artifacts", "drivers", "certificates", "topology"),
-        *("health", "inventory", "logs", "jobs", "converge", "verify", "machines", "providers"),
+        *("health", "inventory", "logs", "jobs", "converge", "verify", "maintenance", "providers"),
     },
-    "data": {"storage", "agents", "archive", "backup"},
-    "second screen": {"rehearsal", "ledger", "shows", "stage", "drills"},
+    "data": {"data", "agents"},
+    "second screen": {"shows"},
     "commands": {"workflows", "cli", "project"},
 }
+
+
+def layer_of(name: str) -> str:
+    """The layer of a dotted name below `primetime`, or an empty string."""
+    return max((layer for layer in ORDER if f"{name}.".startswith(f"{layer}.")), key=len, default="")
+
+
+def layer_of_file(path: Path) -> str:
+    return layer_of(".".join(path.relative_to(REPO / "primetime").with_suffix("").parts))
 
 
 @cache
@@ -63,10 +60,10 @@ def imports(path: Path) -> list[tuple[int, str]]:
 def test_each_package_imports_only_from_those_below_it() -> None:
     upward = []
     for path in sorted((REPO / "primetime").glob("*/**/*.py")):
-        package = path.relative_to(REPO / "primetime").parts[0]
+        package = layer_of_file(path)
         for line, module in imports(path):
             top, _, rest = module.partition(".")
-            other = rest.partition(".")[0]
+            other = layer_of(rest)
             if module == "primetime.providers.create_part":  # the table of names, which imports no provider
                 continue
             if top == "roles" or (top == "primetime" and other in ORDER[ORDER.index(package) + 1 :]):
@@ -76,16 +73,15 @@ def test_each_package_imports_only_from_those_below_it() -> None:
 
 def test_every_package_is_in_the_order_and_described() -> None:
     packages = {path.parent.name for path in (REPO / "primetime").glob("*/__init__.py")}
-    assert packages == set(ORDER)
-    assert [line.split("/")[0].strip() for line in (primetime.__doc__ or "").splitlines() if line[:4] == "    "] == [
-        *reversed(ORDER)
-    ]
+    assert packages == {layer.partition(".")[0] for layer in ORDER}
+    described = re.findall(r"(?m)^    (\S+)/ ", primetime.__doc__)
+    assert [folder.replace("/", ".") for folder in described] == [*reversed(ORDER)]
 
 
 def imports_of_packages() -> Iterator[tuple[str, str, str]]:
     """(package, imported name below `primetime`, file and line) of each import between primetime's modules."""
     for path in sorted((REPO / "primetime").glob("*/**/*.py")):
-        package = path.relative_to(REPO / "primetime").parts[0]
+        package = layer_of_file(path)
         for line, module in imports(path):
             if module.startswith("primetime."):
                 yield package, module.removeprefix("primetime."), f"{path.relative_to(REPO)}:{line} imports {module}"
@@ -93,7 +89,7 @@ def imports_of_packages() -> Iterator[tuple[str, str, str]]:
 
 def test_contributing_gives_each_package_its_area() -> None:
     text = (REPO / "CONTRIBUTING.md").read_text()
-    assert sorted(package for packages in AREAS.values() for package in packages) == sorted(ORDER)
+    assert set().union(*AREAS.values()) == {layer.partition(".")[0] for layer in ORDER}
     for area, packages in AREAS.items():
         [row] = re.findall(rf"(?m)^\| {area} \|.*", text)
         assert set(re.findall(r"`(\w+)/`", row)) == packages
@@ -135,9 +131,9 @@ def test_no_package_imports_the_programs_of_hosts() -> None:
     assert [where for package, where in importers if package != "agents"] == []
 
 
-@pytest.mark.parametrize("package", ["agents", "storage"])
+@pytest.mark.parametrize("package", ["agents", "data.storage"])
 def test_code_for_hosts_imports_only_storage_aws_drivers_and_core(package: str) -> None:
-    allowed = (f"{package}.", "storage.", "drivers.aws.", "core.")
+    allowed = (f"{package}.", "data.storage.", "drivers.aws.", "core.")
     imported = [(name, where) for importer, name, where in imports_of_packages() if importer == package]
     assert imported and [where for name, where in imported if not name.startswith(allowed)] == []
 
@@ -186,7 +182,7 @@ def files_with(pattern: str) -> set[str]:
 
 
 def test_only_the_guard_takes_a_cluster_s_lock() -> None:
-    assert files_with(r"(?<!self)\.(rehearsal_)?lock\(") == {"workflows/changing.py"}
+    assert files_with(r"(?<!self)\.(rehearsal_)?lock\(") == {"workflows/guards/changing.py"}
     providers = {"providers/ec2/provider.py", "providers/local/provider.py", "providers/driver_provider.py"}
     scratch = "providers/vagrant/lxc_boxes.py"  # locks the temporary hosts from which it makes boxes
     assert files_with(r"\.ex_lock\(|(?<!file_)lock\.(locked|lock_servers)\(") == {

@@ -77,7 +77,7 @@ def test_the_oldest_syntax_is_demanded_also_where_the_project_allows_a_newer_one
 
 def test_bundles_have_the_jobs_the_roles_and_their_imports_but_no_command():
     files = {str(file.relative_to(REPO)) for file in bundled_code.find()}
-    assert files >= {"primetime/backup/vault.py", "roles/redis/deploy.py", "primetime/pytest_plugin.py"}
+    assert files >= {"primetime/data/backup/vault.py", "roles/redis/deploy.py", "primetime/pytest_plugin.py"}
     assert not [file for file in files if file.startswith("primetime/cli/")]
 
 
@@ -125,7 +125,7 @@ def test_the_linters_get_programs_of_each_kind():
         "primetime/core/deletion.py",
         "primetime/drivers/nspawn/first_process.sh",
         "primetime/drivers/ssh/on_server.py",
-        "primetime/storage/counts/apply.lua",
+        "primetime/data/storage/counts/apply.lua",
         "templates/collector/lua/config.lua.j2",
         "primetime/agents/standalone/hdfs/name-space",
         "primetime/agents/standalone/logs/sender.py",

@@ -6,14 +6,15 @@ import shlex
 import pytest
 
 from primetime.cli import _parser
-from primetime.core import interruptions, notices
-from primetime.core.interruptions import Interruption
-from primetime.core.refusals import ShowOnAir
+from primetime.core import notices
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.guards.refusals import ShowOnAir
 from primetime.rolespec.alerts import alerts_by_role
 from primetime.rolespec.settings import settings_classes
-from primetime.workflows.changing import changing
 from primetime.workflows.commands import POLICIES, action_of
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Overrides
 from tests.support.docs.operations_page import OPERATIONS, REPAIRS, RUNBOOKS, page
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, admit
 

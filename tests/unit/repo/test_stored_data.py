@@ -15,13 +15,17 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from primetime.agents.audience import parquet
 from primetime.agents.stream_reader.checkpoints import Checkpoints
-from primetime.archive import logs, shows
-from primetime.archive.places import Folder
 from primetime.artifacts import release as app
 from primetime.certificates import packed
 from primetime.converge.dry_run import saved_plan
 from primetime.converge.put_back import kept_files
 from primetime.converge.removal import record as roles_record
+from primetime.data.archive import logs, shows
+from primetime.data.archive.places import Folder
+from primetime.data.storage.polls.records import parse_tokens
+from primetime.data.storage.receipts import unwrap
+from primetime.data.storage.spool import client_report, record
+from primetime.data.storage.spool.directory import Kind, Spool
 from primetime.drivers.nspawn import state
 from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.ssh import on_server
@@ -30,17 +34,13 @@ from primetime.drivers.ssh.site import OURS, Site
 from primetime.inventory.records import app_release, converge_record, guard_record, member_record
 from primetime.inventory.records.cluster_state import state_of
 from primetime.logs import archive_job
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.record import Record
-from primetime.storage.polls.records import parse_tokens
-from primetime.storage.receipts import unwrap
-from primetime.storage.spool import client_report, record
-from primetime.storage.spool.directory import Kind, Spool
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.record import Record
 from primetime.topology import load
 from primetime.topology.parsing import hosts_from
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
-from primetime.workflows import kept_outside
+from primetime.workflows.data import kept_outside
 from tests.support.backups import Store as Hbase
 from tests.support.ledger_checks import checked, ship
 from tests.support.log_store import file_id

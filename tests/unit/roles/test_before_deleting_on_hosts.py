@@ -12,7 +12,7 @@ import pytest
 from primetime.converge.operations import rendered
 from primetime.core.files import write_text
 from primetime.core.paths import REPO
-from primetime.machines.maintenance.replacement import DUMP_SCRIPT
+from primetime.maintenance.replacement import DUMP_SCRIPT
 from roles.jenkins.settings import Jenkins
 
 # PostgreSQL's programs. Each fails if the variable FAILING names it.

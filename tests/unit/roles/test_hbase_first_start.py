@@ -6,7 +6,7 @@ import pytest
 from pyinfra.api.state import StateStage
 
 from primetime.converge import this_host
-from primetime.storage.hbase import HbaseUnavailable, admin
+from primetime.data.storage.hbase import HbaseUnavailable, admin
 from roles.hbase import deploy, regions, tables
 from roles.hbase.tables import create_after_start
 from tests.support.aws.answers import Answers, pauses  # noqa: F401

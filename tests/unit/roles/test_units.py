@@ -11,9 +11,9 @@ import pytest
 
 from primetime.core.paths import REPO, STATE, home
 from primetime.jobs import relay
-from primetime.machines.local import expiry
-from primetime.machines.maintenance import pause
+from primetime.maintenance import pause
 from primetime.providers.ec2.demo import instance
+from primetime.providers.local import expiry
 from primetime.rolespec import RoleSettings
 from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.settings import settings_classes

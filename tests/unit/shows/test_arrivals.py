@@ -1,7 +1,7 @@
 """`events --follow` prints each event once, also one that has waited in a spool."""
 
 from primetime.core.event import qualifier, row_key
-from primetime.shows.arrivals import Arrivals
+from primetime.shows.events.follow import Arrivals
 from tests.support.shipping import RECEIVED_MS, SHOW, MemoryHbase, event
 
 

@@ -12,13 +12,14 @@ import pytest
 from primetime.artifacts import loops as compiler
 from primetime.core.event import digest, row_prefix, unverified
 from primetime.core.native import loops
-from primetime.shows.polls import ballots, counting, doubts
-from primetime.shows.polls.ballots import Sample, Scan
-from primetime.shows.polls.counting import ALL_TIME, Count
-from primetime.storage.polls.records import Mark, Poll
-from primetime.storage.polls.tally import FaultyVotes
-from primetime.storage.tables import ledger
-from primetime.storage.tables.slices import ORDER
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.data.storage.polls.tally import FaultyVotes
+from primetime.data.storage.tables import ledger
+from primetime.data.storage.tables.slices import ORDER
+from primetime.shows.polls import doubts
+from primetime.shows.polls.count import ballots, counting
+from primetime.shows.polls.count.ballots import Sample, Scan
+from primetime.shows.polls.count.counting import ALL_TIME, Count
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot, nonzero
 from tests.support.shipping import SHOW, MemoryHbase
 

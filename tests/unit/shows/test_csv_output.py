@@ -6,7 +6,7 @@ import io
 import pytest
 
 from primetime.core import notices
-from primetime.storage.warehouse.csv_output import Writer, parse
+from primetime.data.storage.warehouse.csv_output import Writer, parse
 
 FORMULAS = ["=1+1", "+1+1", "-1+1", "@SUM(A1)", " =1", "\t=1", "\r=1", "a;=1", 'a;"=1', "a\n=1", "a\t=1", "\uff1d1"]
 

@@ -4,16 +4,16 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import erasure_log
-from primetime.backup.vault import Vault
 from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
+from primetime.data.archive.places import Folder
+from primetime.data.backup import erasure_log
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.tables import erasures, forgotten
 from primetime.inventory import backup_keys
-from primetime.shows import erasure_records
-from primetime.storage.tables import erasures, forgotten
+from primetime.shows.erasure import erasure_records
 from primetime.topology import Topology, load
-from primetime.workflows import backup
+from primetime.workflows.data import backup
 from tests.support.backups import KEY, Store, back_up
 
 ERASED = erasures.Erasures(forgotten.ForgottenViewers(b"demo", frozenset([bytes(32)])), {"quiz": 5})

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from primetime.shows.polls import ballots
+from primetime.shows.polls.count import ballots
 from tests.support.faulty_votes import MISTAKES
 from tests.support.ledger_checks import ship
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero

@@ -6,11 +6,11 @@ import pytest
 
 from bench.ports import free_port
 from primetime.agents.shipper.hbase_sink import HbaseSink
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.spool.directory import Spool
 from primetime.shows.polls import lifecycle, results
 from primetime.shows.polls.stores import Stores
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.hbase.reading_client import ReadingHbase
-from primetime.storage.spool.directory import Spool
 from tests.support.ledger_checks import surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Operator, ballot, order
 from tests.support.shipping import SHOW, MemoryHbase, Writer

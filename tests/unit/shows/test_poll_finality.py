@@ -5,16 +5,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.core.verdict import Verdict
-from primetime.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS, Account, Discrepancy
-from primetime.ledger.shipped import ShippingCheck
-from primetime.shows.polls import completeness, doubts, live_counts, results
+from primetime.core.records.verdict import Verdict
+from primetime.data.storage.polls.records import NEVER_MS, Mark, Poll
+from primetime.data.storage.polls.tally import FaultyVotes, Tally
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import DONE, OPEN, POLLS, Row
+from primetime.data.storage.tables.segment_polls import Summary
+from primetime.shows.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS, Account, Discrepancy
+from primetime.shows.ledger.shipped import ShippingCheck
+from primetime.shows.polls import doubts, live_counts, results
+from primetime.shows.polls.count import completeness
 from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
-from primetime.storage.polls.records import NEVER_MS, Mark, Poll
-from primetime.storage.polls.tally import FaultyVotes, Tally
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import DONE, OPEN, POLLS, Row
-from primetime.storage.tables.segment_polls import Summary
 from tests.support.ledger_checks import ship, surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Operator, ballot, clock_at, nonzero
 from tests.support.shipping import SHOW, SPOOL, Writer

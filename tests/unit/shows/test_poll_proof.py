@@ -5,21 +5,22 @@ import os
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup.vault import Vault
-from primetime.core.brand import Brand
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
-from primetime.ledger import accepted_losses
-from primetime.ledger.shipped import FILE_CLOCK_MS, check_shipped
-from primetime.shows import erase_again, forget_viewer
-from primetime.shows.polls import lifecycle, notary
+from primetime.core.shows.brand import Brand
+from primetime.data.archive.places import Folder
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import erased_votes, in_hbase
+from primetime.data.storage.tables import erasures, forgotten, ledger_merge
+from primetime.shows.erasure import erase_again, forget_viewer
+from primetime.shows.ledger import accepted_losses
+from primetime.shows.ledger.shipped import FILE_CLOCK_MS, check_shipped
+from primetime.shows.polls import lifecycle
 from primetime.shows.polls.clocks import Clocks
-from primetime.shows.polls.completeness import count_and_compare, count_so_far
+from primetime.shows.polls.count.completeness import count_and_compare, count_so_far
+from primetime.shows.polls.exports import notary
 from primetime.shows.polls.stores import Conflict
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import erased_votes, in_hbase
-from primetime.storage.tables import erasures, forgotten, ledger_merge
 from tests.support import backups
 from tests.support.ledger_checks import checked, kinds, restore, ship, surveying
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero, order, recount

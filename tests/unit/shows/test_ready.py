@@ -11,18 +11,19 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from primetime.backup.drills import DRILL_METRIC
-from primetime.backup.scheduled import SUCCESS
 from primetime.cli import _parser, show
 from primetime.core import connections, paths
-from primetime.core.brand import Brand
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.core.poll_spec import PollSpec
+from primetime.core.shows.brand import Brand
 from primetime.core.terminal.console import Console
+from primetime.data.backup.drills import DRILL_METRIC
+from primetime.data.backup.scheduled import SUCCESS
+from primetime.data.storage.hbase.thrift_gateway import Gateway, HbaseUnavailable
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.records.contents import topology_values
-from primetime.machines.plan_warnings import show_gaps
+from primetime.providers.plan_warnings import show_gaps
 from primetime.shows.ready import from_outside, safeguards
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.entrance import Way
@@ -41,7 +42,6 @@ from primetime.shows.ready.result import (
     run_checks,
     skipped,
 )
-from primetime.storage.hbase.thrift_gateway import Gateway, HbaseUnavailable
 from primetime.topology import Topology, parse
 from primetime.topology.shows.capacity_data import FIGURES
 from primetime.topology.shows.evening import BALLOT_BYTES

@@ -6,11 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup.vault import Vault
-from primetime.core.brand import Brand
-from primetime.shows.polls import ballots, notary
-from primetime.storage.polls import in_hbase
+from primetime.core.shows.brand import Brand
+from primetime.data.archive.places import Folder
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.polls import in_hbase
+from primetime.shows.polls.count import ballots
+from primetime.shows.polls.exports import notary
 from tests.support import backups
 from tests.support.ledger_checks import restore, ship
 from tests.support.polls import OPENED_MS, SPEC, Operator, ballot, nonzero, recount

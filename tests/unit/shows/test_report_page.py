@@ -10,12 +10,13 @@ import pytest
 from markupsafe import escape
 
 from primetime.core import notices
-from primetime.core.brand import Brand
 from primetime.core.errors import UsageError
-from primetime.core.verdict import Verdict
+from primetime.core.records.verdict import Verdict
+from primetime.core.shows.brand import Brand
 from primetime.logs.query import parse_time
-from primetime.rehearsal.certificate import Certificate
-from primetime.rehearsal.certificate_page import curve
+from primetime.shows.polls.vote_results import Result
+from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.certificate_page import curve
 from primetime.shows.report import time_range
 from primetime.shows.report.chart import HEIGHT, LEFT, TOP, WIDTH, chart, rounded_up
 from primetime.shows.report.collect import _arrivals, live, read_stored_show
@@ -24,7 +25,6 @@ from primetime.shows.report.prometheus import POINTS, Series, step_s
 from primetime.shows.report.stored import Totals
 from primetime.shows.report.summary import AlertPeriod, RehearsalSummary, ReportData, alert_periods, certificates, size
 from primetime.shows.report.time_range import Window
-from primetime.shows.vote_results import Result
 from primetime.topology import load
 from primetime.topology.ec2.cluster import Show
 from primetime.topology.shows.capacity import Load

@@ -9,15 +9,15 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.event import row_prefix
-from primetime.ledger import spool_survey
-from primetime.ledger.report import Report
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import ledger
+from primetime.data.storage.tables.ledger import DONE, Row
+from primetime.shows.ledger import spool_survey
+from primetime.shows.ledger.report import Report
 from primetime.shows.report import collect, stored, time_range
 from primetime.shows.report.page import verdict
 from primetime.shows.report.stored import Totals
 from primetime.shows.report.summary import ReportData
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import ledger
-from primetime.storage.tables.ledger import DONE, Row
 from primetime.topology import load
 from tests.support.hbase.memory_hbase import ReadHbase
 

@@ -8,9 +8,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from primetime.core.event import SALTS, row_prefix
-from primetime.shows.retention import find_stored, may_receive, old, received_shows, stored_since_ms
-from primetime.storage.tables import erasures
-from primetime.storage.tables.ledger import TABLE
+from primetime.data.storage.tables import erasures
+from primetime.data.storage.tables.ledger import TABLE
+from primetime.shows.erasure.retention import find_stored, may_receive, old, received_shows, stored_since_ms
 from primetime.topology import Topology
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.series import broadcast_named, calendar_entries

@@ -9,12 +9,12 @@ import pytest
 from primetime.artifacts import loops as compiler
 from primetime.core.event import digest, row_prefix, unverified
 from primetime.core.native import loops
-from primetime.shows.polls.ballots import Scan
-from primetime.shows.polls.counting import ALL_TIME, Count
-from primetime.shows.polls.usual_votes import PARTITIONS, UsualVotes
-from primetime.storage.classify import Rejected, select
-from primetime.storage.hbase.key_values import in_pages
-from primetime.storage.polls.records import Mark, Poll
+from primetime.data.storage.classify import Rejected, select
+from primetime.data.storage.hbase.key_values import in_pages
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.shows.polls.count.ballots import Scan
+from primetime.shows.polls.count.counting import ALL_TIME, Count
+from primetime.shows.polls.count.usual_votes import PARTITIONS, UsualVotes
 from tests.support.faulty_votes import MISTAKES
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot
 from tests.support.shipping import SHOW, MemoryHbase, event

@@ -7,7 +7,7 @@ import pytest
 
 from primetime.inventory.model import SILENT, STOPPED
 from primetime.inventory.service_health import Fault, Health
-from primetime.shows import firing_alerts, vote_flow
+from primetime.shows.flow import firing_alerts, vote_flow
 from primetime.topology import NodeSpec, load
 
 REFUSED = 'requests_total{route="events",code="400"}'

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.verdict import Verdict
-from primetime.stage import act, actions, scale_actions
-from primetime.stage.backlog import Backlog
-from primetime.stage.director import Director
-from primetime.stage.poller import Billing, Poller
+from primetime.core.records.verdict import Verdict
+from primetime.shows.stage import act, actions, scale_actions
+from primetime.shows.stage.backlog import Backlog
+from primetime.shows.stage.director import Director
+from primetime.shows.stage.poller import Billing, Poller
 from primetime.workflows.control.session_state import StateFile, announce_reset, session_lock
 from primetime.workflows.control.snapshot import ActionState, Proof, Queue, Snapshot
 from tests.support.servers.stage import FakeCluster, FakeReadings

@@ -8,13 +8,12 @@ from typing import Any
 import pytest
 
 from primetime.core.event import ulid
-from primetime.core.verdict import Verdict
-from primetime.machines import background
-from primetime.machines.local import expiry
-from primetime.stage.certificate_summary import summary
-from primetime.stage.expiry_time import Expiry
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.ledger import Row
+from primetime.core.records.verdict import Verdict
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.ledger import Row
+from primetime.providers.local import background, expiry
+from primetime.shows.stage.certificate_summary import summary
+from primetime.shows.stage.expiry_time import Expiry
 from primetime.topology import load
 from primetime.workflows.control import ledger_reader
 from primetime.workflows.control.cluster_readers import PollSelector, map_areas, queues

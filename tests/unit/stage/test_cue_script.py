@@ -4,13 +4,13 @@ import re
 from datetime import UTC, datetime
 from pathlib import Path
 
-from primetime.core.brand import Brand
-from primetime.stage import pages
-from primetime.stage.cost import bill
-from primetime.stage.cue_script import CUES, Cue, Script
-from primetime.stage.poll_actions import with_poll_actions
-from primetime.stage.room import Room
-from primetime.stage.session import upcoming
+from primetime.core.shows.brand import Brand
+from primetime.shows.stage import pages
+from primetime.shows.stage.cost import bill
+from primetime.shows.stage.cue_script import CUES, Cue, Script
+from primetime.shows.stage.poll_actions import with_poll_actions
+from primetime.shows.stage.room import Room
+from primetime.shows.stage.session import upcoming
 from primetime.topology import load
 from primetime.workflows.control.snapshot import Next
 

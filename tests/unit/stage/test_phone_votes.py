@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from primetime.core.poll_spec import PollSpec
-from primetime.stage.phone_votes import START_MS, Allowance, Audience, event_of
+from primetime.shows.stage.phone_votes import START_MS, Allowance, Audience, event_of
 
 VOTE = {"id": "01JD6Q2V5K8X3M9R7T1W4Y6Z0A", "user": "phone-0123456789abcdef", "choice": "b", "pos_ms": START_MS + 5}
 

@@ -14,13 +14,13 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import ulid
 from primetime.shows.polls import lifecycle
-from primetime.stage import actions
-from primetime.stage.cue_script import now_ms
-from primetime.stage.director import Director
-from primetime.stage.phone_votes import START_MS, Audience
-from primetime.stage.poll_actions import with_poll_actions
-from primetime.stage.poller import Billing, Poller
-from primetime.stage.room import Room
+from primetime.shows.stage import actions
+from primetime.shows.stage.cue_script import now_ms
+from primetime.shows.stage.director import Director
+from primetime.shows.stage.phone_votes import START_MS, Audience
+from primetime.shows.stage.poll_actions import with_poll_actions
+from primetime.shows.stage.poller import Billing, Poller
+from primetime.shows.stage.room import Room
 from primetime.workflows.control.session_state import StateFile
 from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
@@ -91,7 +91,7 @@ class Page:
 
 @pytest.fixture
 def page(request, monkeypatch):
-    monkeypatch.setattr("primetime.stage.room.HBASE_S", 0.01)
+    monkeypatch.setattr("primetime.shows.stage.room.HBASE_S", 0.01)
     monkeypatch.setattr(actions, "VOTES", 60)
     monkeypatch.setattr(actions, "VOTE_S", 0)
     with ThreadingHTTPServer(("127.0.0.1", 0), Collector) as server:

@@ -5,8 +5,8 @@ from bisect import bisect_left
 
 import pytest
 
-from primetime.stage import rate_window
-from primetime.stage.rate_window import HISTORY_S, STEP_S, Window
+from primetime.shows.stage import rate_window
+from primetime.shows.stage.rate_window import HISTORY_S, STEP_S, Window
 
 
 def filled(seconds: int, per_second: int, start_s: float = 100.0) -> Window:

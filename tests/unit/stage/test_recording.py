@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from primetime.stage.public_fields import HostNames
-from primetime.stage.recording import Recording, html
+from primetime.shows.stage.public_fields import HostNames
+from primetime.shows.stage.recording import Recording, html
 from primetime.workflows.control.snapshot import ActionState, Counter, Node, Poll, Proof, Queue, Snapshot
 
 

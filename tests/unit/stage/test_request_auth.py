@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from primetime.stage.request_auth import AuthMiddleware
+from primetime.shows.stage.request_auth import AuthMiddleware
 
 HOST = "127.0.0.1:8300"
 

@@ -2,9 +2,17 @@
 
 import pytest
 
+from primetime.data.storage.spool.adoption import (
+    EMPTY,
+    MAX_ADOPTED,
+    NO_TRACE,
+    ORPHAN_S,
+    AdoptionAction,
+    VolumeState,
+    decide,
+)
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.tags import ADOPTED_DEVICES, KEPT, SHIPPED, SPOOL_DEVICE
-from primetime.storage.spool.adoption import EMPTY, MAX_ADOPTED, NO_TRACE, ORPHAN_S, AdoptionAction, VolumeState, decide
 
 
 def test_a_guard_leaves_its_root_disk_alone():

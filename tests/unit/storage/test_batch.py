@@ -1,9 +1,9 @@
 """A batch's rows and dead letters do not depend on the number of events that are checked together."""
 
 from primetime.core.event import digest, qualifier, row_key, unverified
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.spool.record import Record
-from primetime.storage.tables.batch import CHUNK_EVENTS, Batch
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.record import Record
+from primetime.data.storage.tables.batch import CHUNK_EVENTS, Batch
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, event
 
 SEGMENT = SegmentId(f"{SPOOL}-w00", 1)

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.hbase.bulk_writer import MOST_FAILURES, put_all
-from primetime.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase.bulk_writer import MOST_FAILURES, put_all
+from primetime.data.storage.hbase.reading_client import ReadingHbase
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.waiting import TIMEOUT_S
 

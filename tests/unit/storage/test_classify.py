@@ -2,8 +2,8 @@
 
 import pytest
 
-from primetime.storage import classify
-from primetime.storage.classify import Rejected, RowFields, decode_row_fields, kind, select
+from primetime.data.storage import classify
+from primetime.data.storage.classify import Rejected, RowFields, decode_row_fields, kind, select
 from tests.support.shipper.rejected_events import ID, UNFIT, text
 
 

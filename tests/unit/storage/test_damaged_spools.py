@@ -15,15 +15,15 @@ from primetime.agents.shipper.kinesis_lane import Positions
 from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.shipper.spool_survey import survey
 from primetime.core.errors import PrimetimeError
-from primetime.storage.counts import client as counts
-from primetime.storage.spool import record
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
-from primetime.storage.spool.segment_reader import Closed
-from primetime.storage.spool.segment_stream import Move, SourceReader
-from primetime.storage.tables.forgotten import viewer_of
-from primetime.storage.tables.ledger import DONE, LOST, OPEN, Ledger, Row, everything
-from primetime.storage.warehouse import audiences
-from primetime.storage.warehouse import client as warehouse
+from primetime.data.storage.counts import client as counts
+from primetime.data.storage.spool import record
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.segment_reader import Closed
+from primetime.data.storage.spool.segment_stream import Move, SourceReader
+from primetime.data.storage.tables.forgotten import viewer_of
+from primetime.data.storage.tables.ledger import DONE, LOST, OPEN, Ledger, Row, everything
+from primetime.data.storage.warehouse import audiences
+from primetime.data.storage.warehouse import client as warehouse
 from tests.support.shipping import SPOOL, MemoryHbase, Writer, event
 
 SOURCE = f"{SPOOL}-w00"

@@ -7,9 +7,9 @@ from collections import Counter
 import pytest
 
 from primetime.core.event import SALTS, qualifier, row_key, split_row_key, ulid
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.tables import events as show_events
-from primetime.storage.tables.events import event_lines, events
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.tables import events as show_events
+from primetime.data.storage.tables.events import event_lines, events
 from tests.support.hbase.memory_hbase import ReadHbase
 
 pytestmark = pytest.mark.merge

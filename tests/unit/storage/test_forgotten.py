@@ -9,10 +9,10 @@ import pytest
 
 from primetime.artifacts.loops import ensure
 from primetime.core.native import loops
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.spool.record import Record
-from primetime.storage.tables.batch import Batch
-from primetime.storage.tables.forgotten import MIN_COMPILED_EVENTS, ForgottenViewers, viewer_of
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.record import Record
+from primetime.data.storage.tables.batch import Batch
+from primetime.data.storage.tables.forgotten import MIN_COMPILED_EVENTS, ForgottenViewers, viewer_of
 from tests.support.shipping import event
 from tests.support.viewers import NAMES, viewer
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 import pytest
 
 from bench.ports import free_port
-from primetime.storage.hbase import Hbase, HbaseUnavailable
-from primetime.storage.hbase.encoding import Cell, ConditionalPut
-from primetime.storage.hbase.regionserver_client import DirectHbase
-from primetime.storage.protobuf import field
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable
+from primetime.data.storage.hbase.encoding import Cell, ConditionalPut
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.protobuf import field
 from tests.support.hbase.gateway import GatewayServer, region_name
 from tests.support.hbase.recording import meta_rows, multi_response
 from tests.support.hbase.regionserver import RegionServer, exception, frame_answer, recorded_result, stored_result

@@ -4,8 +4,8 @@ from collections.abc import Callable
 
 import pytest
 
-from primetime.storage.hbase import encoding
-from primetime.storage.hbase.encoding import (
+from primetime.data.storage.hbase import encoding
+from primetime.data.storage.hbase.encoding import (
     CALL_BYTES,
     Cell,
     scan_filter,
@@ -14,7 +14,7 @@ from primetime.storage.hbase.encoding import (
     validated_key,
     validated_size,
 )
-from primetime.storage.hbase.multi_request import EncodedPut, encoded
+from primetime.data.storage.hbase.multi_request import EncodedPut, encoded
 
 Rows = dict[bytes, list[Cell]]
 

@@ -14,10 +14,10 @@ from thriftpy2.thrift import TApplicationException, TMessageType
 from thriftpy2.transport import TCyBufferedTransport, TCyMemoryBuffer
 
 from primetime.core.errors import PrimetimeError
-from primetime.storage.hbase import Hbase, HbaseUnavailable, side_by_side
-from primetime.storage.hbase import gateway_api as api
-from primetime.storage.hbase.paging import FIRST_PARTS, GROWTH, Paging
-from primetime.storage.hbase.thrift_gateway import _Transport
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable, side_by_side
+from primetime.data.storage.hbase import gateway_api as api
+from primetime.data.storage.hbase.paging import FIRST_PARTS, GROWTH, Paging
+from primetime.data.storage.hbase.thrift_gateway import _Transport
 from tests.support.waiting import wait_for
 
 HANG_UP = None

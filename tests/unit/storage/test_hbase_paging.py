@@ -1,6 +1,6 @@
 """Pages of a scan stay within what the gateway can hold."""
 
-from primetime.storage.hbase.paging import FIRST_PARTS, GROWTH, MAX_PARTS, PAGE_BYTES, PART_CELLS, Paging
+from primetime.data.storage.hbase.paging import FIRST_PARTS, GROWTH, MAX_PARTS, PAGE_BYTES, PART_CELLS, Paging
 
 
 def after_pages(*part_bytes: int) -> Paging:

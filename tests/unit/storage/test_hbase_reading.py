@@ -8,8 +8,8 @@ from itertools import islice
 import pytest
 
 from bench.ports import free_port
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.hbase.reading_client import ReadingHbase
 from tests.support.hbase.gateway import GatewayServer, region_name
 from tests.support.hbase.regionserver import Found, RegionServer
 from tests.support.waiting import wait_for

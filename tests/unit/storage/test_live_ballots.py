@@ -5,10 +5,10 @@ from collections import Counter
 
 import pytest
 
-from primetime.storage.classify import select
-from primetime.storage.counts.encoding import Outcomes, encode
-from primetime.storage.polls.records import Window
-from primetime.storage.spool.segment_stream import Move
+from primetime.data.storage.classify import select
+from primetime.data.storage.counts.encoding import Outcomes, encode
+from primetime.data.storage.polls.records import Window
+from primetime.data.storage.spool.segment_stream import Move
 from tests.support.polls import ballot
 from tests.support.shipping import SHOW
 

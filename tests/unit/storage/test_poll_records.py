@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from primetime.core.poll_spec import PollSpec
-from primetime.storage.polls import records
-from primetime.storage.polls.records import CLOSED, NEVER_MS, OPENED, FinalResult, Mark, Poll
-from primetime.storage.polls.tally import FaultyVotes, Tally
+from primetime.data.storage.polls import records
+from primetime.data.storage.polls.records import CLOSED, NEVER_MS, OPENED, FinalResult, Mark, Poll
+from primetime.data.storage.polls.tally import FaultyVotes, Tally
 
 SPEC = PollSpec({"a": "Anna", "b": "Ben"}, "Who wins?")
 OPENING = Mark(100, SPEC, given_ms=100)

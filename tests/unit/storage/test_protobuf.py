@@ -2,7 +2,7 @@
 
 import pytest
 
-from primetime.storage.protobuf import delimited, field, fields, messages, read_delimited, read_varint, varint
+from primetime.data.storage.protobuf import delimited, field, fields, messages, read_delimited, read_varint, varint
 
 
 @pytest.mark.parametrize(

@@ -10,16 +10,16 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import SALTS, ulid
-from primetime.storage.hbase import Hbase, HbaseUnavailable, admin, key_values, rpc, thrift_gateway
-from primetime.storage.hbase.key_values import KeyValues
-from primetime.storage.hbase.reading_client import ReadingHbase
-from primetime.storage.hbase.regionserver_client import DirectHbase
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.spool.record import Record
-from primetime.storage.tables import events
-from primetime.storage.tables.batch import Batch
-from primetime.storage.tables.erasures import Erasures
-from primetime.storage.tables.forgotten import ForgottenViewers
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable, admin, key_values, rpc, thrift_gateway
+from primetime.data.storage.hbase.key_values import KeyValues
+from primetime.data.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.spool.record import Record
+from primetime.data.storage.tables import events
+from primetime.data.storage.tables.batch import Batch
+from primetime.data.storage.tables.erasures import Erasures
+from primetime.data.storage.tables.forgotten import ForgottenViewers
 from tests.support.aws.answers import Answers
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.hbase.memory_hbase import ReadHbase

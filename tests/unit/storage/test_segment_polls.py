@@ -2,8 +2,8 @@
 
 import pytest
 
-from primetime.storage.tables import segment_polls
-from primetime.storage.tables.segment_polls import MAX_POLLS, find_polls, name_hash
+from primetime.data.storage.tables import segment_polls
+from primetime.data.storage.tables.segment_polls import MAX_POLLS, find_polls, name_hash
 
 
 def search(tmp_path, members, beyond=0):

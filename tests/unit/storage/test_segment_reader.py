@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from primetime.storage.spool.segment_reader import Closed, Fault, Live, Sealed, SegmentReader, State
+from primetime.data.storage.spool.segment_reader import Closed, Fault, Live, Sealed, SegmentReader, State
 from tests.support.shipping import RECEIVED_MS, Writer, event, record
 
 pytestmark = pytest.mark.merge
@@ -122,7 +122,7 @@ def test_a_sealed_segment_s_fault_is_named(segment: Path, content: bytes, fault:
 
 def test_records_of_large_events_are_read_some_at_a_time(segment: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     segment.write_bytes(SEGMENT)
-    monkeypatch.setattr("primetime.storage.spool.segment_reader.MAX_READ_BYTES", ENDS[1] + 1)
+    monkeypatch.setattr("primetime.data.storage.spool.segment_reader.MAX_READ_BYTES", ENDS[1] + 1)
     tail = SegmentReader(os.open(segment, os.O_RDONLY))
     assert [len(tail.read(Closed(), 100)) for _ in range(3)] == [2, 1, 0]
 

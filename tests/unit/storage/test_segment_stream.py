@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.storage.spool.directory import Kind, Spool
-from primetime.storage.spool.segment_stream import QUARTER_MS, Move, SourceReader
+from primetime.data.storage.spool.directory import Kind, Spool
+from primetime.data.storage.spool.segment_stream import QUARTER_MS, Move, SourceReader
 from tests.support.shipping import RECEIVED_MS, SPOOL, Writer, event, record
 
 SOURCE = f"{SPOOL}-w00"

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.storage.spool import directory
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool import directory
+from primetime.data.storage.spool.directory import Spool
 from tests.support.shipping import Writer
 
 CHANGED_NS = 1_800_000_000 * 10**9

@@ -7,8 +7,8 @@ from dataclasses import fields
 import pytest
 import yaml
 
+from primetime.core.messages.suggestions import key_suggestion
 from primetime.core.paths import REPO
-from primetime.core.suggestions import key_suggestion
 from primetime.rolespec import settings
 from tests.support.advice import follow
 from tests.support.edited_topologies import EC2, LOCAL, REMOVED, SERVERS, paths_in, problems, with_value

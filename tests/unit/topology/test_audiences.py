@@ -7,7 +7,7 @@ import pytest
 from primetime import topology
 from primetime.core import paths
 from primetime.core.errors import UsageError
-from primetime.storage.warehouse.audiences import Audience, Shows, Suggestions
+from primetime.data.storage.warehouse.audiences import Audience, Shows, Suggestions
 from tests.support.valid_topology import GOOD
 
 WEEKLY = "{name: quiz, start: '2026-11-21 20:15', time_zone: Europe/Berlin, lasts: 90m, updates: 1e6, within: 5s}"

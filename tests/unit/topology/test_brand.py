@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from primetime.core import notices
-from primetime.core.brand import MAX_LOGO_BYTES, MIN_CONTRAST, Brand, Colours, contrast
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
+from primetime.core.shows.brand import MAX_LOGO_BYTES, MIN_CONTRAST, Brand, Colours, contrast
 from primetime.shows.report.page import page
 from primetime.shows.report.summary import ReportData
 from primetime.shows.report.time_range import Window
-from primetime.stage import cost, pages, poller, recording
+from primetime.shows.stage import cost, pages, poller, recording
 from primetime.topology import load, parse
 from tests.support.docs.documented import texts
 

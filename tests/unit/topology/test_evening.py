@@ -13,8 +13,8 @@ from primetime.cli import _run
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.base import PlanOptions, provider_for
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.gauges import Gauges
 from primetime.shows.ready.result import Warned

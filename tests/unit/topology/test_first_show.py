@@ -9,8 +9,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
-from primetime.machines.plan_warnings import plan_warnings, show_gaps
 from primetime.project.scaffolds.new_project import files_of
+from primetime.providers.plan_warnings import plan_warnings, show_gaps
 from primetime.shows.ready.declared import declared_by
 from primetime.topology import load, parse
 from primetime.topology.secrets import topology as secrets

@@ -6,9 +6,9 @@ from aws_kinesis_agg.aggregator import RecordAggregator
 from primetime.agents.shipper.selector import Selector
 from primetime.converge.aws_keys import profile
 from primetime.core.errors import PrimetimeError
+from primetime.data.storage.kinesis.aggregation import aggregated, deaggregate
 from primetime.drivers.aws.iam import Account
 from primetime.providers.ec2.policies import iam_policy
-from primetime.storage.kinesis.aggregation import aggregated, deaggregate
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value

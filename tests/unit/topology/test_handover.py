@@ -56,7 +56,7 @@ def test_each_topology_of_a_program_has_its_own_settings_and_roles(files, monkey
 
     monkeypatch.setattr("primetime.providers.processes.provider.ProcessesProvider.plan", plan)
     for addition in ("with_hosts_behind", "with_secrets", "with_guards"):
-        monkeypatch.setattr(f"primetime.workflows.plan.{addition}", lambda result, *_: result)
+        monkeypatch.setattr(f"primetime.workflows.lifecycle.plan.{addition}", lambda result, *_: result)
     for size, topology in {size: api.load(str(file)) for size, file in files.items()}.items():
         assert topology.settings["redis_maxmemory_mb"] == size
         assert api.plan(topology) == (size, str(files[size].parents[1]))

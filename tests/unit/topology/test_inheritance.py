@@ -19,7 +19,7 @@ from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.ec2.policies import iam_policy, operator_policy
 from primetime.topology import load, parse
 from primetime.topology.parsing import inheritance
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.aws.policies import Need, allows
 from tests.support.docs.documented import texts
 from tests.support.production import PRODUCTION

@@ -8,11 +8,12 @@ import pytest
 import yaml
 
 from primetime import cli
-from primetime.core import paths, yaml_text
+from primetime.core import paths
 from primetime.core.errors import UsageError
+from primetime.core.parsing import yaml_text
 from primetime.core.terminal.console import Console
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.project_checks import declarations
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import load, parse
 from primetime.topology.parsing import inheritance
 from tests.support.docs import first_show_page as page

@@ -11,15 +11,16 @@ from primetime.converge import ConvergeReport
 from primetime.core.terminal.console import Console
 from primetime.inventory.selection import Selection
 from primetime.inventory.service_health import Health
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.base import Created, PlanOptions, provider_for
-from primetime.rehearsal.probe import shipper_problems
-from primetime.shows import vote_flow
+from primetime.providers.plan_warnings import plan_warnings
+from primetime.shows.flow import vote_flow
+from primetime.shows.rehearsal.probe import shipper_problems
 from primetime.topology import as_processes, load, parse
 from primetime.verify.lone_collectors import with_lone_collectors
 from primetime.verify.result import Result
 from primetime.verify.run import summarise
-from primetime.workflows import forget, verify
+from primetime.workflows.data import forget
+from primetime.workflows.lifecycle import verify
 from tests.support.aws.valid_topology import GOOD as ON_EC2
 
 TOPOLOGY = """\

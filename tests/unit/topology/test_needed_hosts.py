@@ -14,7 +14,7 @@ from primetime.cli import _parser, _run, show
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import using_project
 from primetime.core.terminal.console import Console
-from primetime.machines.plan_warnings import plan_warnings
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.gauges import Gauges
 from primetime.topology import load, parse

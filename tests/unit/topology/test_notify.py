@@ -8,11 +8,11 @@ import yaml
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
-from primetime.machines import notifications
+from primetime.maintenance import notifications
 from primetime.topology import Topology, parse
 from primetime.topology.secrets.topology import declared
 from primetime.topology.secrets.value import Value
-from primetime.workflows.changing import announcing_failure
+from primetime.workflows.guards.changing import announcing_failure
 from roles.monitoring import routing
 
 MAIL = "to: a@example.org, from: b@example.org, server: 'relay:25'"

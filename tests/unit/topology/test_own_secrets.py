@@ -14,7 +14,7 @@ from primetime.project.project_checks import own_secrets, templates
 from primetime.project.scaffolds import own_role
 from primetime.topology import idle_settings, load
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows.secrets import list_secrets, rotate
+from primetime.workflows.credentials.secrets import list_secrets, rotate
 from tests.support.projects import Project
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")

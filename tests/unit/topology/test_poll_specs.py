@@ -5,14 +5,14 @@ import re
 import pytest
 
 from primetime.core import notices
-from primetime.core.brand import contrast
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
 from primetime.core.poll_spec import PollSpec
+from primetime.core.shows.brand import contrast
 from primetime.project.scaffolds.new_project import BRAND_AND_POLL, files_of
+from primetime.shows.polls.actions.orders import PollControl
 from primetime.shows.ready.declared import declared_by
 from primetime.topology import parse
-from primetime.workflows.polls import PollControl
 
 
 def demo_with(text):

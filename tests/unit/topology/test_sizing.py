@@ -15,8 +15,8 @@ from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
 from primetime.inventory.model import Inventory
 from primetime.inventory.show_schedule import showtimes
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.ec2.billing.costs import estimate
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec.settings import from_data
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.gauges import Gauges

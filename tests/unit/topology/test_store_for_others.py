@@ -8,8 +8,8 @@ import yaml
 from primetime.core.errors import UsageError
 from primetime.inventory.firewall import by_base_allow
 from primetime.inventory.records.contents import topology_values
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.ec2.resources.traffic import ingress
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import cloud_of, load, parse
 from primetime.topology.shows import series
 from tests.support.docs.documented import texts

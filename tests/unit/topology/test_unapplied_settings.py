@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from primetime.drivers.processes.driver import ClusterRecord, ProcessDriver
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.providers.base import PlanOptions
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.providers.processes import addresses
 from primetime.providers.processes.provider import ProcessesProvider
 from primetime.topology import as_processes, load, unapplied_settings

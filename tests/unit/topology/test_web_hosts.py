@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from primetime.core.errors import UsageError
-from primetime.machines.plan_warnings import plan_warnings
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.topology import cloud_of, parse
 from primetime.topology.ec2 import schedule as ec2_schedule
 from tests.support.docs import first_show_page as page

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from primetime import topology
-from primetime.core import project_file
 from primetime.core.errors import UsageError
+from primetime.core.project_folder import project_file
 from primetime.rolespec import group_data
 
 GOOD = """\

@@ -6,7 +6,7 @@ import pytest
 
 from primetime.core import architectures
 from primetime.core.architectures import AMD64, ARM64
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.topology import parse
 from primetime.workflows.app import releases
 

@@ -5,8 +5,9 @@ import json
 import pytest
 
 from primetime.artifacts.release import Release
-from primetime.core import masking, notices, ssh
+from primetime.core import notices, ssh
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages import masking
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.quoting import HostMask

@@ -10,15 +10,17 @@ import pytest
 
 from primetime.cli.from_vagrant import parse
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.drivers.vagrant import containers
 from primetime.inventory import backup_places
 from primetime.inventory.records import guard_record
 from primetime.providers.local import hosts, ownership
 from primetime.topology import load
-from primetime.workflows import backup, cluster_data, converge, down, vagrant
 from primetime.workflows.control import cluster_control
+from primetime.workflows.data import backup
 from primetime.workflows.demo import local, on_ec2
+from primetime.workflows.guards import cluster_data
+from primetime.workflows.lifecycle import converge, down, vagrant
 from tests.support.steps import Refused, Steps
 
 TOPOLOGY = load("demo")

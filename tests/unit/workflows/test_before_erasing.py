@@ -8,16 +8,16 @@ from unittest.mock import MagicMock, Mock
 import pytest
 
 from primetime.core.errors import UsageError
-from primetime.core.progress import SILENT
-from primetime.core.refusals import CheckoutBehind
-from primetime.core.verdict import Verdict
+from primetime.core.guards.refusals import CheckoutBehind
+from primetime.core.messages.progress import SILENT
+from primetime.core.records.verdict import Verdict
+from primetime.data.storage.tables import digests, erasures, forgotten
 from primetime.inventory.records import guard_record
-from primetime.machines.maintenance.snapshots import Snapshot
-from primetime.shows import erasure_records, forget_viewer
-from primetime.storage.tables import digests, erasures, forgotten
+from primetime.maintenance.snapshots import Snapshot
+from primetime.shows.erasure import erasure_records, forget_viewer
 from primetime.topology import load
-from primetime.workflows import delete_shows, erasure, forget, snapshot
-from primetime.workflows.policy import NO_OVERRIDES
+from primetime.workflows.data import delete_shows, erasure, forget, snapshot
+from primetime.workflows.guards.policy import NO_OVERRIDES
 from tests.support.steps import Refused, Steps
 
 TOPOLOGY = replace(load("demo"), shows=("quiz",), keep_shows=0, keep_days=0)

@@ -7,16 +7,16 @@ from unittest.mock import Mock
 
 import pytest
 
-from primetime.core import interruptions
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import SILENT
+from primetime.core.guards import interruptions
+from primetime.core.messages.progress import SILENT
 from primetime.inventory.records import guard_record
 from primetime.providers.ec2.parking_record import Phase
 from primetime.topology import NodeSpec, load
-from primetime.workflows import parking as workflow
-from primetime.workflows.change import Change
+from primetime.workflows.ec2 import parking as workflow
 from primetime.workflows.guards import air
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.change import Change
+from primetime.workflows.guards.policy import Overrides
 from tests.support.steps import Refused, Steps
 
 TOPOLOGY = replace(load("demo"), protect_shows=True)

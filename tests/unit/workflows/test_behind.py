@@ -9,16 +9,17 @@ import pytest
 import yaml
 
 from primetime import cli
-from primetime.core import confirmation, notices
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared
-from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import CheckoutBehind, DataProtected, NotConfirmed
 from primetime.core.terminal.console import Console
 from primetime.inventory.records import cluster_record, converge_record, guard_record, history
 from primetime.inventory.records.cluster_state import state_of
 from primetime.providers.base import Plan, provider_for
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows.changing import changing
-from primetime.workflows.plan import plan
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.lifecycle.plan import plan
 from tests.support.clones import BOTH, ONE, READMITS, REVOKED, first_clone
 from tests.support.guarded_cluster import declaration
 from tests.support.team import commit, git

@@ -6,8 +6,8 @@ import subprocess
 import pytest
 import yaml
 
-from primetime.core import git_checkout
-from primetime.core.refusals import CheckoutBehind, NotConfirmed, OtherCluster
+from primetime.core.guards.refusals import CheckoutBehind, NotConfirmed, OtherCluster
+from primetime.core.project_folder import git_checkout
 from primetime.inventory.records import checkout, contents
 from primetime.providers.local import ownership
 from tests.support.clones import BOTH, ONE, READMITS, Clone, first_clone

@@ -5,21 +5,31 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.core import git_checkout, interruptions, notices
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.interruptions import Interruption
-from primetime.core.refusals import CheckoutBehind, DataProtected, Frozen, Locked, OtherCluster, ShowOnAir, Unanswered
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.guards.refusals import (
+    CheckoutBehind,
+    DataProtected,
+    Frozen,
+    Locked,
+    OtherCluster,
+    ShowOnAir,
+    Unanswered,
+)
+from primetime.core.project_folder import git_checkout
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records import applied_origins, cluster_record, guard_record, history, origin_recording
 from primetime.providers.base import provider_for
 from primetime.providers.local import ownership
 from primetime.providers.local.state import LocalState
-from primetime.workflows import changing as guard
-from primetime.workflows.change import Change, Terms
-from primetime.workflows.changing import changing
 from primetime.workflows.commands import FAULT
 from primetime.workflows.guards import air
-from primetime.workflows.policy import NO_OVERRIDES, Overrides
+from primetime.workflows.guards import changing as guard
+from primetime.workflows.guards.change import Change, Terms
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import NO_OVERRIDES, Overrides
 from tests.support.aws.answers import Answers
 from tests.support.guarded_cluster import KEY, NAME, GuardedCluster
 
@@ -293,7 +303,7 @@ def test_only_the_clusters_own_file_takes_something_back(cluster, monkeypatch, f
     store(cluster, protect_data=dropped)
     monkeypatch.setattr(ownership, "is_generated", lambda _: file == "generated")
     monkeypatch.setattr(ownership, "conflict", lambda _: OtherCluster() if file == "second" else None)
-    monkeypatch.setattr("primetime.workflows.record_update.updating", updating := Answers(None))
+    monkeypatch.setattr("primetime.workflows.guards.record_update.updating", updating := Answers(None))
     surveyed(cluster, "converge").applying()
     assert updating.calls[0][-1]["may_loosen"] is may_loosen
 
@@ -374,7 +384,7 @@ def test_processes_refuse_only_the_actions_that_need_hosts(cluster):
     ],
 )
 def test_a_failure_is_announced_unless_it_has_changed_nothing(monkeypatch, command, error, is_announced):
-    monkeypatch.setattr("primetime.machines.notifications.announce", announce := Answers(None))
+    monkeypatch.setattr("primetime.maintenance.notifications.announce", announce := Answers(None))
     with pytest.raises(PrimetimeError), guard.announcing_failure(None, command):
         raise error
     assert bool(announce.calls) is is_announced

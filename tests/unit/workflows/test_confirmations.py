@@ -6,10 +6,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.archive import shows
-from primetime.archive.places import open_destination
 from primetime.core.errors import NotAsDeclared, UsageError
-from primetime.machines.maintenance.snapshots import Snapshot
+from primetime.data.archive import shows
+from primetime.data.archive.places import open_destination
+from primetime.data.storage.receipts import Receipt
+from primetime.maintenance.snapshots import Snapshot
 from primetime.providers.base import DeletionPlan, DownOptions
 from primetime.providers.ec2 import provider as ec2
 from primetime.providers.ec2.scaling import orphaned_spools
@@ -17,8 +18,7 @@ from primetime.providers.local import ownership
 from primetime.providers.local.provider import LocalProvider
 from primetime.providers.processes.provider import ProcessesProvider
 from primetime.providers.servers.provider import ServersProvider
-from primetime.storage.receipts import Receipt
-from primetime.workflows.down import down
+from primetime.workflows.lifecycle.down import down
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, admit
 
 REAL_CHECKS = {
@@ -36,7 +36,7 @@ def cluster_on(tmp_path, monkeypatch, capsys, no_local_hosts):
         monkeypatch.setattr(ec2, "find", lambda *_: {})
         monkeypatch.setattr(ec2.up_down, "require_deletable", lambda *_: None)
         monkeypatch.setattr(ec2.Ec2Provider, "_plan_removal", lambda *_: (DeletionPlan(would_remove=[]), []))
-        monkeypatch.setattr("primetime.workflows.cluster_data.preview", lambda *_: [])
+        monkeypatch.setattr("primetime.workflows.guards.cluster_data.preview", lambda *_: [])
         monkeypatch.setattr(ec2, "find_losses", lambda *_: SimpleNamespace(stored=["store-1"], text_lines=list))
         monkeypatch.setattr(
             orphaned_spools, "list_orphans", lambda *_: [SimpleNamespace(id="vol-1", instance="", gb=20)]
@@ -44,7 +44,7 @@ def cluster_on(tmp_path, monkeypatch, capsys, no_local_hosts):
         monkeypatch.setattr(orphaned_spools, "volume_driver", admit)
         snapshot = Snapshot("first", datetime(2026, 11, 22, tzinfo=UTC), datetime(2026, 11, 29, tzinfo=UTC))
         monkeypatch.setattr(
-            "primetime.workflows.snapshot.snapshots_of", lambda _: SimpleNamespace(list=lambda: [snapshot])
+            "primetime.workflows.data.snapshot.snapshots_of", lambda _: SimpleNamespace(list=lambda: [snapshot])
         )
         return cluster
 

@@ -9,9 +9,9 @@ from primetime.inventory import providers
 from primetime.providers import doctor
 from primetime.providers.doctor import fallback, host
 from primetime.topology import as_processes, load
-from primetime.workflows.changing import changing
 from primetime.workflows.commands import NEEDS_HOSTS
 from primetime.workflows.demo.local import topology_for
+from primetime.workflows.guards.changing import changing
 
 V1 = "40 36 0:36 {root} /sys/fs/cgroup/memory {mode},relatime - cgroup cgroup rw,memory\n"
 V2 = "46 36 0:42 / /sys/fs/cgroup/unified {mode},relatime - cgroup2 cgroup2 rw\n"

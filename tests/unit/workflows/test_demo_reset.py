@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.converge.engine.report import ConvergeReport, Failure
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.topology import load
 from primetime.workflows.demo import on_hosts, reset
 from primetime.workflows.demo import seed as demo_seed

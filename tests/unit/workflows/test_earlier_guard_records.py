@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from primetime.core import notices
-from primetime.core.git_checkout import contains, head
-from primetime.core.refusals import CheckoutBehind
+from primetime.core.guards.refusals import CheckoutBehind
+from primetime.core.project_folder.git_checkout import contains, head
 from primetime.inventory.records import cluster_record
 from primetime.workflows.app.source_guard import guarding_source
-from primetime.workflows.changing import Terms, changing
+from primetime.workflows.guards.changing import Terms, changing
 from tests.support.clones import Clone
 from tests.support.guarded_cluster import NAME, GuardedCluster
 from tests.support.team import git
@@ -52,7 +52,7 @@ def test_its_three_records_protect_before_and_after_they_become_one(tmp_path, mo
 
     GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)
     for function in (head, contains):
-        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
+        monkeypatch.setattr(f"primetime.core.project_folder.git_checkout.{function.__name__}", function)
     create_project(tmp_path / "own")
     clone = Clone(tmp_path / "own")
     records = json.loads((RECORDED / "guard_records_of_0.11.0.json").read_text())

@@ -10,7 +10,7 @@ from primetime.core.ssh import proxy as ssh_proxy
 from primetime.core.ssh.config import Host, write_config
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import parse
-from primetime.workflows import host_access
+from primetime.workflows.hosts import host_access
 from tests.support.guarded_cluster import declaration
 
 pytestmark = pytest.mark.needs("ssh")

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.interruptions import Interruption
+from primetime.core.guards.interruptions import Interruption
 from primetime.inventory import service_health
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.service_health import Fault, Health

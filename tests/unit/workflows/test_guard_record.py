@@ -11,11 +11,19 @@ import pytest
 import yaml
 
 from primetime import cli
-from primetime.backup.pruning import Retention
-from primetime.core import confirmation, interruptions, notices, paths
+from primetime.core import notices, paths
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem, UsageError
-from primetime.core.refusals import CheckoutBehind, DataProtected, NotConfirmed, OtherCluster, ShowOnAir, Unanswered
+from primetime.core.guards import confirmation, interruptions
+from primetime.core.guards.refusals import (
+    CheckoutBehind,
+    DataProtected,
+    NotConfirmed,
+    OtherCluster,
+    ShowOnAir,
+    Unanswered,
+)
 from primetime.core.terminal.console import Console
+from primetime.data.backup.pruning import Retention
 from primetime.inventory import protection
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.model import Inventory
@@ -24,16 +32,16 @@ from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Deleted
 from primetime.providers.local import ownership
 from primetime.providers.local.state import LocalState
-from primetime.shows import retention
+from primetime.shows.erasure import retention
 from primetime.topology import load, optional_groups
 from primetime.topology.handover import EXPECTED_CLUSTER
 from primetime.topology.shows import series
-from primetime.workflows import backup, delete_shows
-from primetime.workflows.changing import changing, require_allowed
-from primetime.workflows.cluster_lookup import find_by_identity, find_by_name
 from primetime.workflows.control.cluster_control import ClusterControl
+from primetime.workflows.data import backup, delete_shows
 from primetime.workflows.demo import expiry as demo_expiry
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing, require_allowed
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle.cluster_lookup import find_by_identity, find_by_name
 from tests.support.aws.answers import Answers
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, admit
 from tests.support.hbase.memory_hbase import ReadHbase
@@ -148,7 +156,7 @@ def test_a_risk_is_a_question_on_a_terminal(cluster, monkeypatch):
 
 @pytest.mark.parametrize("line", ["demo --expires 1h", "spool delete vol-1 --yes"])
 def test_options_that_delete_are_refused_too(cluster, monkeypatch, line):
-    for module in ("demo.local", "down"):
+    for module in ("demo.local", "lifecycle.down"):
         monkeypatch.setattr(f"primetime.workflows.{module}.changing", changing)
     cluster.declare(protect_data=True)
     cluster.apply("demo")
@@ -285,7 +293,7 @@ def test_keep_days_deletes_more_only_after_it_is_applied(cluster, monkeypatch, r
 
 def test_a_show_that_one_collector_accepts_is_a_question(cluster, monkeypatch):
     answers = {"film": ["400 not declared", ""], "news": ["400 not declared"]}
-    monkeypatch.setattr("primetime.rehearsal.show_names._refusals", lambda _, show: answers[show])
+    monkeypatch.setattr("primetime.shows.rehearsal.show_names._refusals", lambda _, show: answers[show])
     cluster.declare(groups={"edge": {"roles": ["collector"], "count": 2, "memory_mb": 256}})
     with pytest.raises(NotConfirmed, match="events of film"):
         delete_shows._confirm_if_accepted(
@@ -348,9 +356,9 @@ def test_a_recorded_show_refuses_a_change_but_not_its_dry_run(cluster, remaining
 
 @pytest.mark.parametrize("dry", [False, True])
 def test_a_dry_run_takes_no_lock_and_leaves_no_commit_group_history_or_announcement(cluster, monkeypatch, dry):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
-    monkeypatch.setattr("primetime.core.git_checkout.head", lambda _: "a" * 40)
-    monkeypatch.setattr("primetime.machines.notifications.announce", announce := Answers(None))
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.core.project_folder.git_checkout.head", lambda _: "a" * 40)
+    monkeypatch.setattr("primetime.maintenance.notifications.announce", announce := Answers(None))
     monkeypatch.setattr(cluster, "lock", lambda _: nullcontext(renew))
     topology, renew = replace(cluster.topology, with_groups=("extra",)), Answers(None)
     with suppress(NotAsDeclared), changing(topology, "converge", dry=dry) as change:
@@ -408,7 +416,7 @@ def test_a_timer_fails_if_something_is_left(cluster, monkeypatch, left, code):
 
 def test_a_demo_gets_no_question_and_a_rehearsal_may_be_accepted(cluster, monkeypatch):
     cluster.apply("demo")
-    monkeypatch.setattr("primetime.core.confirmation._ask", pytest.fail)
+    monkeypatch.setattr("primetime.core.guards.confirmation._ask", pytest.fail)
     monkeypatch.setattr(delete_shows.show_names, "is_accepted", is_accepted := Answers(True))
     applied = cluster.topology
     delete_shows._confirm_if_accepted(cluster, applied, ["film", series.rehearsal_show(applied)])

@@ -6,19 +6,20 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import yaml
 
-from primetime.core import confirmation, notices, objections
-from primetime.core.confirmation import Answer
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError, Problem
-from primetime.core.objections import Level, Objection
-from primetime.core.refusals import OtherCluster, Unanswered
+from primetime.core.guards import confirmation, objections
+from primetime.core.guards.confirmation import Answer
+from primetime.core.guards.objections import Level, Objection
+from primetime.core.guards.refusals import OtherCluster, Unanswered
 from primetime.inventory.records.guard_record import DamagedRecord, GuardRecord
 from primetime.topology import parse
 from primetime.topology.shows.schedule import broadcasts
 from primetime.workflows.commands import POLICIES
 from primetime.workflows.guards import rules
 from primetime.workflows.guards.air import Air, Calendar
+from primetime.workflows.guards.policy import Overrides
 from primetime.workflows.guards.situation import Lag, Situation
-from primetime.workflows.policy import Overrides
 from tests.support.guarded_cluster import declaration
 
 SHOW = {"name": "quiz", "start": "2030-01-05 20:00", "time_zone": "UTC", "lasts": "1h", "updates": 10, "within": "5s"}

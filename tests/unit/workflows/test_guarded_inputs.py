@@ -9,20 +9,21 @@ from unittest.mock import Mock
 
 import pytest
 
-from primetime.core import confirmation, notices
-from primetime.core.refusals import CheckoutBehind, NotConfirmed
+from primetime.core import notices
+from primetime.core.guards import confirmation
+from primetime.core.guards.refusals import CheckoutBehind, NotConfirmed
 from primetime.inventory.records import applied_polls, cluster_record, guard_record
 from primetime.inventory.records.checkout import Checkout
 from primetime.inventory.records.converge_inputs import list_inputs
 from primetime.providers.base import Created
 from primetime.providers.processes.provider import ProcessesProvider
+from primetime.shows.polls.actions.poll_target import PollTarget
 from primetime.topology import load
-from primetime.workflows import backup
 from primetime.workflows.app.source_guard import guarding_source
-from primetime.workflows.changing import Terms, changing
-from primetime.workflows.policy import Overrides
-from primetime.workflows.poll_target import PollTarget
-from primetime.workflows.up import up
+from primetime.workflows.data import backup
+from primetime.workflows.guards.changing import Terms, changing
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle.up import up
 from tests.support.clones import BOTH, first_clone
 from tests.support.team import commit, git
 
@@ -124,7 +125,7 @@ def test_a_plain_pull_leaves_a_submodule_behind(own, tmp_path):
 
 def test_up_of_processes_records_its_polls_unless_its_checkout_is_behind(own, monkeypatch):
     monkeypatch.setattr(applied_polls, "WAIT_S", 600)
-    monkeypatch.setattr("primetime.workflows.up.changing", changing)
+    monkeypatch.setattr("primetime.workflows.lifecycle.up.changing", changing)
     for work in ("check_up", "require_own_name", "up"):
         monkeypatch.setattr(ProcessesProvider, work, lambda *_: Created())
     own.declare(BOTH, provider="processes", polls={"final": ["a", "b"]})

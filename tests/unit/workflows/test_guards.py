@@ -8,16 +8,16 @@ import pytest
 from primetime.cli import _parser
 from primetime.core import notices
 from primetime.core.errors import Interrupted, NotAsDeclared
-from primetime.core.refusals import EmptySelector, Refusal
+from primetime.core.guards.refusals import EmptySelector, Refusal
 from primetime.inventory.records import history
 from primetime.inventory.selection import Selection
 from primetime.topology import load
-from primetime.workflows.changing import changing
 from primetime.workflows.commands import COMMANDS, NEEDS_HOSTS, POLICIES, action_of
-from primetime.workflows.converge import converge
-from primetime.workflows.down import plan_down, remove_nodes
-from primetime.workflows.policy import Effect, Lock
-from primetime.workflows.up import creating
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Effect, Lock
+from primetime.workflows.lifecycle.converge import converge
+from primetime.workflows.lifecycle.down import plan_down, remove_nodes
+from primetime.workflows.lifecycle.up import creating
 from tests.support.actions import ACTIONS, guards_of, with_each_selector, words_of
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, admit
 from tests.support.released_surface import parsers, subparsers
@@ -122,7 +122,7 @@ def test_on_air_without_any_key(cluster):
 @pytest.mark.parametrize("on_air", [False, True])
 @pytest.mark.parametrize("options", [[], ["--apply"]])
 def test_a_recount_warns_on_air_that_it_pauses_the_counts(cluster, monkeypatch, on_air, options):
-    monkeypatch.setattr("primetime.workflows.ledger.live", admit)
+    monkeypatch.setattr("primetime.workflows.data.ledger.live", admit)
     cluster.declare(on_air=on_air)
     assert cluster.run(["ledger", "reconcile", *options]) == ADMITTED
     assert ("live counts stand still" in cluster.stderr) == on_air
@@ -223,7 +223,7 @@ def test_a_program_cannot_select_nothing_either(cluster, nodes):
 
 
 def test_every_change_is_in_the_history_and_no_dry_run_is(cluster, monkeypatch):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     for action in CHANGING:
         monkeypatch.setattr(f"primetime.cli.{action.split()[0]}.run", lambda _, console: console.print("done") or 0)
         before = len(history.read(cluster.topology))
@@ -234,7 +234,7 @@ def test_every_change_is_in_the_history_and_no_dry_run_is(cluster, monkeypatch):
 
 
 def test_a_workflow_can_call_another_and_leaves_one_entry(cluster, monkeypatch):
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     with suppress(NotAsDeclared), changing(cluster.topology, "demo"), changing(cluster.topology, "converge"):
         raise NotAsDeclared("a check has failed")
     assert [(entry.command, entry.exit_code) for entry in history.read(cluster.topology)] == [("demo (Python)", 3)]

@@ -2,12 +2,13 @@
 
 import pytest
 
-from primetime.core import interruptions, notices
-from primetime.core.git_checkout import contains, head
-from primetime.core.interruptions import Interruption
-from primetime.core.refusals import ShowOnAir
+from primetime.core import notices
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
+from primetime.core.guards.refusals import ShowOnAir
+from primetime.core.project_folder.git_checkout import contains, head
 from primetime.inventory.records import cluster_record
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.docs.shown_output import assert_shown
 from tests.support.guarded_cluster import KEY, NAME, GuardedCluster
 from tests.support.team import commit, git
@@ -15,9 +16,9 @@ from tests.support.team import commit, git
 
 def test_the_page_shows_the_real_refusals(tmp_path, monkeypatch, capsys, no_local_hosts):
     cluster, printed = GuardedCluster("nspawn", tmp_path, monkeypatch, capsys), []
-    monkeypatch.setattr("primetime.core.identity.operator", lambda: "first@laptop")
+    monkeypatch.setattr("primetime.core.records.identity.operator", lambda: "first@laptop")
     for function in (head, contains):
-        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
+        monkeypatch.setattr(f"primetime.core.project_folder.git_checkout.{function.__name__}", function)
 
     def run(*words):
         cluster.run(words)

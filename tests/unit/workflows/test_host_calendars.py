@@ -12,10 +12,10 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.inventory.show_schedule import showtimes
-from primetime.machines.maintenance import saved_files
+from primetime.maintenance import saved_files
 from primetime.shows.ready.declared import declared_by
 from primetime.topology.shows import series
-from primetime.workflows import host_calendars
+from primetime.workflows.ec2 import host_calendars
 from tests.support.aws.topologies import topology
 
 FINAL = (

@@ -10,9 +10,9 @@ from primetime import cli
 from primetime.converge.engine.report import ConvergeReport
 from primetime.core.terminal.console import Console
 from primetime.providers.base import Created, provider_for
-from primetime.workflows import converge, up
-from primetime.workflows.changing import changing, to_apply
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import changing, to_apply
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle import converge, up
 from tests.support.clones import BOTH, ONE, OTHER, first_clone
 from tests.support.guarded_cluster import KEY
 from tests.support.team import commit

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from primetime.core.git_checkout import contains, head
-from primetime.core.refusals import CheckoutBehind
+from primetime.core.guards.refusals import CheckoutBehind
+from primetime.core.project_folder.git_checkout import contains, head
 from primetime.inventory.records import guard_record
 from primetime.inventory.records.cluster_state import state_of
 from primetime.topology.guarded_keys import GUARDED
 from primetime.topology.parsing import keys
-from primetime.workflows.changing import to_apply
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.changing import to_apply
+from primetime.workflows.guards.policy import Overrides
 from tests.support.clones import Clone
 from tests.support.guarded_cluster import GuardedCluster, declaration
 from tests.support.team import commit, git
@@ -30,8 +30,8 @@ CONFIGURATION = {
 def own(tmp_path, monkeypatch, capsys, no_local_hosts):
     GuardedCluster("ec2", tmp_path, monkeypatch, capsys)
     for function in (head, contains):
-        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+        monkeypatch.setattr(f"primetime.core.project_folder.git_checkout.{function.__name__}", function)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     git(tmp_path, "init", "-b", "main", "own")
     return Clone(tmp_path / "own")
 

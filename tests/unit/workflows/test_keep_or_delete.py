@@ -20,7 +20,7 @@ from primetime.providers import decommission
 from primetime.providers.ec2 import undeclared, up_down
 from primetime.providers.ec2.resources.existing import ExistingResource
 from primetime.providers.ec2.scaling import orphaned_spools
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.aws.answers import Answers, services
 from tests.support.guarded_cluster import ADMITTED, GuardedCluster, WorkBegins, admit, declaration
 
@@ -48,7 +48,7 @@ def cluster_on(tmp_path, monkeypatch, capsys, no_local_hosts):
             ]
 
         for workflow in ("up", "down", "converge"):
-            monkeypatch.setattr(f"primetime.workflows.{workflow}.changing", changing)
+            monkeypatch.setattr(f"primetime.workflows.lifecycle.{workflow}.changing", changing)
         monkeypatch.setattr(Site, "survey", survey)
         monkeypatch.setattr(ReachedServer, "call", call)
         monkeypatch.setattr(backup_keys, "keep_copy", lambda _: cluster.calls.append("save the key of the backups"))

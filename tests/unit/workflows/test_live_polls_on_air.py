@@ -4,11 +4,11 @@ from contextlib import nullcontext
 
 import pytest
 
-from primetime.core.refusals import ShowOnAir
+from primetime.core.guards.refusals import ShowOnAir
 from primetime.inventory import service_health
 from primetime.inventory.model import HostAccess, Inventory
-from primetime.workflows.changing import require_allowed
 from primetime.workflows.guards import air
+from primetime.workflows.guards.changing import require_allowed
 from tests.support.guarded_cluster import GuardedCluster
 
 

@@ -2,13 +2,13 @@
 
 import pytest
 
-from primetime.core.refusals import ShowOnAir
+from primetime.core.guards.refusals import ShowOnAir
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.keys import Key
 from primetime.topology.secrets.store import Store
-from primetime.workflows import secrets as workflow
-from primetime.workflows.changing import changing
-from primetime.workflows.policy import Overrides
+from primetime.workflows.credentials import secrets as workflow
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import Overrides
 from tests.support.guarded_cluster import ADMITTED, GuardedCluster
 
 FIRST, SECOND = "collector_token_key", "collector_token_key_2"

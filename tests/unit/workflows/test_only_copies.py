@@ -7,9 +7,9 @@ from collections import Counter
 import pytest
 
 from primetime.core.terminal.console import Console
-from primetime.workflows import cluster_data
-from primetime.workflows.changing import changing
 from primetime.workflows.demo import local
+from primetime.workflows.guards import cluster_data
+from primetime.workflows.guards.changing import changing
 from tests.support.guarded_cluster import ADMITTED, admit
 from tests.support.hosts.folder_cluster import SHOW, FolderCluster
 
@@ -174,7 +174,7 @@ def test_a_demo_goes_with_whatever_it_has(cluster):
 def test_down_takes_the_scheduled_backup_and_archives_the_logs_first(cluster, monkeypatch, purge):
     steps = []
     monkeypatch.setattr(cluster_data, "_outside_backups", lambda _: {"s3://kept": ""})
-    monkeypatch.setattr("primetime.workflows.backup.back_up", lambda *_, **__: cluster.back_up())
+    monkeypatch.setattr("primetime.workflows.data.backup.back_up", lambda *_, **__: cluster.back_up())
     monkeypatch.setattr(cluster_data.last_lines, "has_outside_archive", lambda _: True)
     for step in ("send", "archive"):
         monkeypatch.setattr(cluster_data.last_lines, step, lambda *_, step=step: steps.append(step) or [])

@@ -8,7 +8,7 @@ from primetime.inventory.clients import redis as redis_client
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.service_health import Fault, Health
 from primetime.topology import load
-from primetime.workflows import redis_primary
+from primetime.workflows.diagnosis import redis_primary
 
 STOPPED = Fault(redis_primary.GROUP, "primetime-redis-sentinel is inactive")
 

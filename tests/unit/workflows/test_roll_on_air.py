@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from primetime.core.progress import SILENT
-from primetime.core.refusals import ShowOnAir
-from primetime.workflows import roll
-from primetime.workflows.changing import changing
-from primetime.workflows.policy import NO_OVERRIDES
+from primetime.core.guards.refusals import ShowOnAir
+from primetime.core.messages.progress import SILENT
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.guards.policy import NO_OVERRIDES
+from primetime.workflows.hosts import roll
 from tests.support.guarded_cluster import GuardedCluster
 
 

@@ -10,8 +10,8 @@ from primetime.core.errors import UsageError
 from primetime.topology import load
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows.kept_outside import list_kept
-from primetime.workflows.secrets import list_secrets, rotate, set_secret
+from primetime.workflows.credentials.secrets import list_secrets, rotate, set_secret
+from primetime.workflows.data.kept_outside import list_kept
 
 pytestmark = pytest.mark.usefixtures("no_local_hosts")
 

@@ -11,11 +11,12 @@ from datetime import UTC, datetime, timedelta
 import pytest
 import yaml
 
-from primetime.core import interruptions, notices
-from primetime.core.interruptions import Interruption
+from primetime.core import notices
+from primetime.core.guards import interruptions
+from primetime.core.guards.interruptions import Interruption
 from primetime.core.terminal.console import Console
-from primetime.shows.poll_gains import PollGain
-from primetime.workflows.changing import changing
+from primetime.shows.flow.poll_gains import PollGain
+from primetime.workflows.guards.changing import changing
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, declaration, stopping, users_of
 
 pytestmark = pytest.mark.merge

@@ -7,17 +7,17 @@ from types import SimpleNamespace
 import pytest
 
 from primetime import cli
-from primetime.core import recurrence
 from primetime.core.errors import PrimetimeError
+from primetime.core.shows import recurrence
 from primetime.core.terminal.console import Console
 from primetime.inventory.records import cluster_record, extensions, guard_record
 from primetime.inventory.show_schedule import showtimes
 from primetime.shows.polls import times
-from primetime.stage.desk import links
-from primetime.stage.desk.readings import Readings
+from primetime.shows.stage.desk import links
+from primetime.shows.stage.desk.readings import Readings
 from primetime.topology.shows import series
-from primetime.workflows import show_extend
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
+from primetime.workflows.shows import show_extend
 from tests.support.docs.shown_output import assert_shown
 from tests.support.guarded_cluster import ADMITTED, GuardedCluster, declaration
 

@@ -2,7 +2,7 @@
 
 from primetime.inventory.model import MISSING, STOPPED, HostAccess, Inventory
 from primetime.topology import load
-from primetime.workflows.status import summary
+from primetime.workflows.diagnosis.status import summary
 
 
 def summary_with(down):

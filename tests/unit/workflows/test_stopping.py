@@ -4,8 +4,8 @@ import pytest
 
 from primetime.core.errors import UsageError
 from primetime.topology import load
-from primetime.workflows import stopping
-from primetime.workflows.policy import Overrides
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle import stopping
 
 
 def test_on_ec2_the_refusal_leads_to_parking():

@@ -9,19 +9,21 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from primetime.core import confirmation, interruptions, notices
+from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.progress import SILENT
-from primetime.core.refusals import CheckoutBehind, NotConfirmed
+from primetime.core.guards import confirmation, interruptions
+from primetime.core.guards.refusals import CheckoutBehind, NotConfirmed
+from primetime.core.messages.progress import SILENT
 from primetime.drivers.ssh import site
 from primetime.inventory import host_data
 from primetime.inventory.records import cluster_record, guard_record, history, revocations
 from primetime.providers.base import provider_for
 from primetime.topology import parse
-from primetime.workflows import certificate, restored_keys
-from primetime.workflows.change import Change
-from primetime.workflows.changing import Terms, changing
-from primetime.workflows.policy import Overrides
+from primetime.workflows.credentials import certificate
+from primetime.workflows.data import restored_keys
+from primetime.workflows.guards.change import Change
+from primetime.workflows.guards.changing import Terms, changing
+from primetime.workflows.guards.policy import Overrides
 from roles.base.operators import updated_keys_file
 from tests.support.clones import BOTH, ONE, OTHER, READMITS, REVOKED, first_clone
 from tests.support.guarded_cluster import KEY, declaration

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from primetime.core import notices
-from primetime.core.git_checkout import contains, head
+from primetime.core.project_folder.git_checkout import contains, head
 from primetime.inventory.records.checkout import RECENT_COMMITS
 from tests.support.git_team import GitTeam
 from tests.support.guarded_cluster import GuardedCluster
@@ -22,8 +22,8 @@ def test_a_converge_is_refused_exactly_if_it_undoes_an_unseen_edit(
 ):
     GuardedCluster("nspawn", tmp_path, monkeypatch, capsys)
     for function in (head, contains):
-        monkeypatch.setattr(f"primetime.core.git_checkout.{function.__name__}", function)
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+        monkeypatch.setattr(f"primetime.core.project_folder.git_checkout.{function.__name__}", function)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
     monkeypatch.setattr(notices, "_listeners", [])
     monkeypatch.setattr("primetime.inventory.records.checkout.RECENT_COMMITS", recent_commits)
     team = GitTeam(tmp_path, random.Random(seed))

@@ -15,12 +15,12 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from primetime.data.storage.spool.adoption import ORPHAN_S, POLL_S, Adoption, AdoptionAction, Folders, request
+from primetime.data.storage.spool.directory import adopted
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import KEPT, NAME, NEW, OWNER, SHIPPED, SPOOL_DEVICE
-from primetime.storage.spool.adoption import ORPHAN_S, POLL_S, Adoption, AdoptionAction, Folders, request
-from primetime.storage.spool.directory import adopted
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.show_day import Crash, crashing
 from tests.support.shipper.process import Shipper

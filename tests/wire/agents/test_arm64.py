@@ -101,7 +101,9 @@ def test_the_compiled_loops_give_the_results_of_python(shipper: str, tmp_path: P
     (tools / "py.py").symlink_to((tools / "pytest").resolve().with_name("py.py"))
     Path(shipper, "primetime/artifacts").mkdir()
     Path(shipper, "primetime/artifacts/loops.py").write_text("def ensure(): 'The bundle has the library already.'\n")
-    shutil.copytree(REPO / "primetime/backup", Path(shipper, "primetime/backup"))  # which uses the same library
+    shutil.copytree(
+        REPO / "primetime/data/backup", Path(shipper, "primetime/data/backup")
+    )  # which uses the same library
     tests = shutil.copy(REPO / "tests/unit/core/test_loops.py", tmp_path)
     options = ("-q", "-p", "no:cacheprovider", "--assert=plain", "-k", "not AVX2", "--rootdir", str(tmp_path))
     output = arm64.python("-m", "pytest", *options, str(tests), path=f"{shipper}:{tools}")
@@ -109,7 +111,7 @@ def test_the_compiled_loops_give_the_results_of_python(shipper: str, tmp_path: P
 
 
 SEARCH_FOR_VIEWERS = """
-from primetime.storage.tables.forgotten import ForgottenViewers
+from primetime.data.storage.tables.forgotten import ForgottenViewers
 
 names = ["n" * length for length in range(300)]
 listed = ForgottenViewers(b"salt", frozenset(map(ForgottenViewers(b"salt").hash, names[::2])))

@@ -14,7 +14,7 @@ from primetime.agents.audience import __main__ as audience
 from primetime.agents.audience import lookup, parquet, swap
 from primetime.agents.audience.settle import settle
 from primetime.core.errors import PrimetimeError
-from primetime.storage.warehouse.audiences import Audience
+from primetime.data.storage.warehouse.audiences import Audience
 from tests.support.broadcasts import config, deliver, votes
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.waiting import TIMEOUT_S, sleep_of_this_test

@@ -25,24 +25,24 @@ from primetime.agents.audience import parquet, read
 from primetime.agents.audience.settle import settle
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.redis_sink import RedisSink
-from primetime.archive import shows as archive
-from primetime.archive.databases.address import address
-from primetime.archive.places import Folder
-from primetime.backup import snapshot
-from primetime.backup.vault import Vault
 from primetime.cli import show_audience, warehouse_copy
 from primetime.core.terminal.console import Console
-from primetime.ledger.warehouse import check
+from primetime.data.archive import shows as archive
+from primetime.data.archive.databases.address import address
+from primetime.data.archive.places import Folder
+from primetime.data.backup import snapshot
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.receipts import unwrap
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables.events import events, receipts
+from primetime.data.storage.warehouse import csv_output
+from primetime.data.storage.warehouse.audiences import Audience, Config
+from primetime.shows.ledger.warehouse import check
+from primetime.shows.polls.vote_results import results
 from primetime.shows.report.page import page
 from primetime.shows.report.summary import ReportData
 from primetime.shows.report.time_range import Window
-from primetime.shows.vote_results import results
-from primetime.stage.audience_curve import AudienceCurve
-from primetime.storage.receipts import unwrap
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables.events import events, receipts
-from primetime.storage.warehouse import csv_output
-from primetime.storage.warehouse.audiences import Audience, Config
+from primetime.shows.stage.audience_curve import AudienceCurve
 from primetime.workflows.control import cluster_readers
 from tests.support import broadcasts
 from tests.support.generated_events import BODIES, Body, encode, extremes

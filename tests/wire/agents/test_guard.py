@@ -26,6 +26,7 @@ from primetime.agents.guard.decision import (
 )
 from primetime.agents.guard.member import Member
 from primetime.artifacts import bundle
+from primetime.data.storage.spool.adoption import Folders, request
 from primetime.drivers.aws import metadata as instance_metadata
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.errors import Faulty, Refusal
@@ -36,7 +37,6 @@ from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.scaling import change_freeze
-from primetime.storage.spool.adoption import Folders, request
 from tests.support.aws.metadata_server import MetadataServer, metadata_server
 from tests.support.aws.moto_server import Moto
 from tests.support.aws.proxy import Proxy, proxy_before

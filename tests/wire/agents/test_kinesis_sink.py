@@ -10,13 +10,13 @@ import pytest
 
 from primetime.agents.shipper.forgotten_cache import ForgottenCache
 from primetime.agents.shipper.kinesis_lane import KinesisSink
-from primetime.archive import streams as archived
 from primetime.artifacts import bundle
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive import streams as archived
+from primetime.data.storage.kinesis.writer import Stream
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import forgotten
 from primetime.drivers.aws.kinesis import StreamsDriver
-from primetime.storage.kinesis.writer import Stream
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import forgotten
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.streams import consumed, consumed_lines, make_stream, throttled
 from tests.support.servers.collector_server import kill_group

@@ -12,7 +12,7 @@ from primetime.agents.shipper.positioned_sink import PositionedSink
 from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.agents.shipper.warehouse_lane import WarehouseSink
 from primetime.core.waiting import wait_for
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipper.warehouse_sink import login

@@ -10,7 +10,7 @@ import redis
 
 from primetime.agents.shipper.redis_sink import RedisSink
 from primetime.core import connections
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.servers.redis_sentinels import Replicated
 from tests.support.shipping import SHOW, SPOOL, Writer, event
 from tests.support.waiting import wait_for

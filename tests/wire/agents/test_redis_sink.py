@@ -11,10 +11,10 @@ import pytest
 import redis
 
 from primetime.agents.shipper.redis_sink import RedisSink
-from primetime.storage.counts.client import Login, connect
-from primetime.storage.counts.keys import is_bookkeeping
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.spool.segment_stream import QUARTER_MS
+from primetime.data.storage.counts.client import Login, connect
+from primetime.data.storage.counts.keys import is_bookkeeping
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.spool.segment_stream import QUARTER_MS
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, ShipperKilled, Writer, event, record, vote
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for

@@ -17,10 +17,10 @@ import pytest
 from primetime.agents.audience import parquet, swap
 from primetime.agents.audience.settle import settle
 from primetime.core.errors import PrimetimeError
-from primetime.core.latest_shows import CalendarEntry
-from primetime.rehearsal.seeding import seed_items
+from primetime.core.shows.latest_shows import CalendarEntry
+from primetime.data.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
 from primetime.shows.audience import friends
-from primetime.storage.warehouse.audiences import FRIENDS, SIMILAR, Audience, Shows, Suggestions
+from primetime.shows.rehearsal.seeding import seed_items
 from tests.support.broadcasts import WEEKS, config, deliver, event, opened, votes
 from tests.support.servers.postgres_server import PostgresServer
 

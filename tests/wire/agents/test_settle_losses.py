@@ -12,8 +12,8 @@ from primetime.agents.audience import parquet
 from primetime.agents.audience.forget import forget
 from primetime.agents.audience.settle import settle
 from primetime.core.errors import PrimetimeError
-from primetime.ledger.warehouse.rebuild import rebuild
-from primetime.ledger.warehouse.status import unsettled_shows
+from primetime.shows.ledger.warehouse.rebuild import rebuild
+from primetime.shows.ledger.warehouse.status import unsettled_shows
 from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.servers.postgres_server import PostgresServer
 

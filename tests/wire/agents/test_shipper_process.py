@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import redis
 
-from primetime.ledger.segment_status import reconcile_segments
-from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.shows.ledger.segment_status import reconcile_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.servers.collector_server import kill_group
 from tests.support.shipper.process import TIMEOUT_S, Shipper, fill, lanes_of
 from tests.support.shipping import SPOOL, Writer, event

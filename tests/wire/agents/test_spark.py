@@ -11,8 +11,8 @@ from primetime.agents.audience import parquet, swap
 from primetime.agents.audience.settle import settle
 from primetime.artifacts.bundle import SPARK, wheels
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal.seeding import seed_events
-from primetime.storage.warehouse.audiences import Audience, Shows, Suggestions
+from primetime.data.storage.warehouse.audiences import Audience, Shows, Suggestions
+from primetime.shows.rehearsal.seeding import seed_events
 from tests.support.broadcasts import config, event, put
 from tests.support.servers.postgres_server import PostgresServer
 

@@ -14,7 +14,7 @@ from aws_kinesis_agg.aggregator import RecordAggregator
 
 from bench.ports import free_port
 from primetime.core import http_client
-from primetime.storage.receipts import Receipt
+from primetime.data.storage.receipts import Receipt
 from primetime.verify.prometheus_text import samples
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.streams import make_stream

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 
 from primetime.agents.shipper.spool_survey import pending, survey
-from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.shows.vote_results import Result, results
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.directory import Spool
+from primetime.shows.ledger.reconcile import Collectors, Reconciled, reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.polls.vote_results import Result, results
 from tests.support.servers.collector_server import SHOW, TIMEOUT_S, Server, compact, event, kill_group
 from tests.support.servers.tokens import by_python
 from tests.support.shipper.process import Shipper

@@ -17,14 +17,14 @@ from primetime.agents.audience.settle import settle
 from primetime.agents.shipper import warehouse_lane
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.paths import REPO
-from primetime.ledger.warehouse import check, rebuild
-from primetime.storage.polls import in_hbase, in_warehouse
-from primetime.storage.polls.records import FinalResult, Mark, record
-from primetime.storage.polls.tally import Tally
-from primetime.storage.spool.directory import Spool
-from primetime.storage.warehouse import client
-from primetime.storage.warehouse.audiences import Audience
-from primetime.storage.warehouse.client import store, with_receipt
+from primetime.data.storage.polls import in_hbase, in_warehouse
+from primetime.data.storage.polls.records import FinalResult, Mark, record
+from primetime.data.storage.polls.tally import Tally
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.warehouse import client
+from primetime.data.storage.warehouse.audiences import Audience
+from primetime.data.storage.warehouse.client import store, with_receipt
+from primetime.shows.ledger.warehouse import check, rebuild
 from tests.support import broadcasts
 from tests.support.broadcasts import WEEKS, config, deliver, opened
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Operator, ballot, nonzero

@@ -13,8 +13,8 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.positioned_sink import AppliedBatch
 from primetime.agents.shipper.warehouse_lane import Batch, WarehouseSink
 from primetime.core.event import ULID
-from primetime.storage.spool.directory import Spool
-from primetime.storage.warehouse.client import pieces, set_aside, with_receipt
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.warehouse.client import pieces, set_aside, with_receipt
 from tests.support import client_reports
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.shipper.warehouse_sink import ODD, SOUND, SOURCE, login, resume, ship_events, write_all_kinds

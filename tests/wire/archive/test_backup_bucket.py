@@ -5,16 +5,16 @@ import os
 import msgspec
 import pytest
 
-from primetime.backup import scheduled
 from primetime.converge import aws_keys
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
+from primetime.data.backup import scheduled
 from primetime.inventory import backup_places
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
-from primetime.workflows import backup
+from primetime.workflows.data import backup
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.backups import KEY, SHOWS, Store
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import open_destination
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.data.archive.places import open_destination
 from primetime.drivers.aws.errors import NotAws
 from primetime.drivers.aws.s3 import StorageDriver
 from tests.support.aws.bucket_server import BEHIND_A_PROXY, HOME, NAME, OF_OTHERS, BucketServer, bucket_server

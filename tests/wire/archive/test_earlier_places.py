@@ -7,16 +7,16 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from primetime.backup import scheduled
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.data.backup import scheduled
+from primetime.data.storage.tables import erasures
 from primetime.inventory import backup_keys, backup_places
 from primetime.inventory.model import Inventory
-from primetime.shows import erasure_records
-from primetime.storage.tables import erasures
+from primetime.shows.erasure import erasure_records
 from primetime.topology import parse
 from primetime.topology.secrets import earlier
-from primetime.workflows import backup
+from primetime.workflows.data import backup
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, restored
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 from jinja2 import Environment, FileSystemLoader
 
-from primetime.archive import shows
-from primetime.archive.hadoop import Hadoop, program
-from primetime.archive.places import open_destination
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
+from primetime.data.archive import shows
+from primetime.data.archive.hadoop import Hadoop, program
+from primetime.data.archive.places import open_destination
 from roles.hdfs.settings import HdfsDatanode
 from roles.logs.archive import CLIENT_FILES, hadoop_shell
 from tests.support.archived_show import EVENTS, SHOW, quiet

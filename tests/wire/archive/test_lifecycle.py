@@ -2,16 +2,16 @@
 
 import pytest
 
-from primetime.archive import shows
-from primetime.archive.places import BucketAccess, open_destination
-from primetime.backup import history, manifest, pieces, snapshot
-from primetime.backup.vault import Vault
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive import shows
+from primetime.data.archive.places import BucketAccess, open_destination
+from primetime.data.backup import history, manifest, pieces, snapshot
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.receipts import Receipt
+from primetime.data.storage.tables import erasures
 from primetime.inventory import backup_places
-from primetime.shows import erasure_records
-from primetime.storage.receipts import Receipt
-from primetime.storage.tables import erasures
+from primetime.shows.erasure import erasure_records
 from primetime.topology import parse
 from tests.support.archived_show import quiet
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from primetime.archive import shows
-from primetime.archive.places import open_destination
-from primetime.backup import erasure_log, lock, snapshot
-from primetime.backup.vault import Vault
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.data.archive import shows
+from primetime.data.archive.places import open_destination
+from primetime.data.backup import erasure_log, lock, snapshot
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.tables.erasures import Erasures
 from primetime.drivers.aws import s3
-from primetime.storage.tables.erasures import Erasures
 from tests.support.archived_show import EVENTS, SHOW, quiet
 from tests.support.backups import KEY, SHOWS, TOPOLOGY, Store, back_up, restored
 from tests.support.servers import seaweedfs

@@ -2,8 +2,8 @@
 
 import boto3
 
-from primetime.archive import shows
-from primetime.archive.places import open_destination
+from primetime.data.archive import shows
+from primetime.data.archive.places import open_destination
 from tests.support.archived_show import EVENTS, SHOW, quiet
 from tests.support.aws.moto_server import Moto
 

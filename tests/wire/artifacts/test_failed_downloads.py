@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 
 from primetime.certificates import own_authority
-from primetime.core.download_errors import download_error, is_network_failure
+from primetime.core.downloads.download_errors import download_error, is_network_failure
 
 pytestmark = pytest.mark.release
 

@@ -17,7 +17,7 @@ from primetime.core.terminal.console import Console
 from primetime.shows.ready.result import Warned
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
 from tests.support.servers.pebble import Issuer, acme_server
 from tests.support.servers.tls_server import check_certificate
 

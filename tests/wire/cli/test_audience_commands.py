@@ -16,7 +16,7 @@ from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
 from primetime.shows.audience import friends, questions
 from primetime.shows.audience.rundown import Part
-from primetime.workflows import warehouse
+from primetime.workflows.data import warehouse
 from tests.support.broadcasts import config, deliver, event, opened, votes
 from tests.support.servers.postgres_server import PostgresServer
 

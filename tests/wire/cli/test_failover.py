@@ -18,11 +18,11 @@ from primetime import cli
 from primetime.core import ssh
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
+from primetime.data.storage.polls import in_redis
+from primetime.data.storage.tables import forgotten
 from primetime.inventory.clients.warehouse import _log_in
 from primetime.inventory.live import live
 from primetime.inventory.model import STOPPED, HostAccess, Inventory
-from primetime.storage.polls import in_redis
-from primetime.storage.tables import forgotten
 from primetime.topology import load
 from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets

@@ -14,8 +14,8 @@ from primetime.cli import _run, export
 from primetime.core import paths
 from primetime.core.terminal.console import Console
 from primetime.drivers.ssh.site import FREE, ReachedServer, Site
-from primetime.machines.plan_warnings import plan_warnings
 from primetime.project.upgrade_trial import local_copy
+from primetime.providers.plan_warnings import plan_warnings
 from primetime.providers.servers import subject
 from primetime.topology import parse
 from roles.app.settings import AppWeb

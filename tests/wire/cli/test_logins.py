@@ -9,7 +9,8 @@ import pytest
 import yaml
 
 from primetime import cli
-from primetime.core import connections, host_knowledge, urgency
+from primetime.core import connections
+from primetime.core.hosts import host_knowledge, urgency
 from primetime.core.ssh import logins as ssh_logins
 from primetime.core.terminal.console import Console
 from primetime.drivers.ssh import surveys
@@ -19,8 +20,8 @@ from primetime.topology import load, membership
 from primetime.topology.membership import Membership
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.commands import POLICIES
-from primetime.workflows.needed_hosts import NEEDS
-from primetime.workflows.policy import Effect, Lock
+from primetime.workflows.guards.needed_hosts import NEEDS
+from primetime.workflows.guards.policy import Effect, Lock
 from roles.hbase.settings import HbaseThrift
 from tests.support.actions import ACTIONS, words_of
 from tests.support.aws.moto_server import running
@@ -89,7 +90,7 @@ def start(tmp_path, monkeypatch):
     monkeypatch.setattr(surveys, "_surveys", {})
     monkeypatch.setattr(connections, "_routes", {})
     monkeypatch.setattr(host_knowledge, "VALID_S", 3600)  # the counts must not depend on this machine's speed
-    monkeypatch.setattr("primetime.core.confirmation._ask", None)  # a command leaves its console there
+    monkeypatch.setattr("primetime.core.guards.confirmation._ask", None)  # a command leaves its console there
     with ExitStack() as stack:
 
         def start_servers(store=GatewayServer, **options):
@@ -165,7 +166,7 @@ def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_w
 
 def test_each_command_of_a_declared_backup_logs_in_once(start, moto, monkeypatch):
     """`restore --drill` is left out, because it creates hosts."""
-    monkeypatch.setattr("primetime.storage.tables.forgotten.PROPAGATION_S", 0)
+    monkeypatch.setattr("primetime.data.storage.tables.forgotten.PROPAGATION_S", 0)
     boto3.client("s3", region_name="us-east-1", endpoint_url=moto.url).create_bucket(Bucket="evenings")
     servers, counted = start(BackupGateway, roles={"store": STORE}), {}
     backup = {"to": "s3://evenings/shows", "every": "1d", "endpoint": moto.url}
@@ -182,9 +183,9 @@ def test_each_command_of_a_declared_backup_logs_in_once(start, moto, monkeypatch
 
 @pytest.mark.parametrize("line", ["stage --port 0", "drill burst.feature"])
 def test_a_command_that_surveys_for_each_read_still_logs_in_once(start, monkeypatch, line):
-    monkeypatch.setattr("primetime.stage.session.Server.run", lambda _, ready: ready())  # instead of Ctrl-C
+    monkeypatch.setattr("primetime.shows.stage.session.Server.run", lambda _, ready: ready())  # instead of Ctrl-C
     monkeypatch.setattr("signal.signal", lambda *_: None)
-    monkeypatch.setattr("primetime.drills.runner.READY_S", 0)
+    monkeypatch.setattr("primetime.shows.drills.runner.READY_S", 0)
     servers = start(collectors=1, roles=TWO_SERVERS)
     write_inputs(servers, line)
     run(servers, line)
@@ -221,7 +222,7 @@ def test_a_command_for_one_host_logs_in_only_there_and_at_the_jump_host(start, l
 @pytest.mark.parametrize(("action", "code"), [("poll open", 0), ("poll close", 0), ("poll result", 3), ("exec", 0)])
 def test_a_command_ends_before_the_survey_of_a_server_that_it_does_not_need(start, monkeypatch, capsys, action, code):
     monkeypatch.setattr("primetime.drivers.ssh.site.CONNECT_S", 60)
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 0.1)
     monkeypatch.setattr(surveys, "GRACE_S", 0)
     servers = start(collectors=1)
     servers.frozen = {"watch-1"}

@@ -14,15 +14,15 @@ from tests.support.servers.collector_server import SHOW, collector
 
 CHILD = """
 import signal, subprocess
-from primetime.core import subprocesses
+from primetime.core.processes import subprocesses
 signal.signal(signal.SIGTERM, lambda *_: subprocesses.interrupt())
 subprocess.run(subprocesses.dies_with_parent(["sh", "-c", "echo started; exec sleep 86400"]))
 """
 BURST = """
 import sys
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.stage import poller
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.stage import poller
 poller.health(poller.Texts("en"))
 plan = Plan(show=sys.argv[1], updates=200, seconds=0.2)
 tally = worker_pool.send(Burst("01M7YFS0TCSDYY42QP", plan), [("127.0.0.1", int(sys.argv[2]))], lambda text: None)

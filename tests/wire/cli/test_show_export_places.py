@@ -13,9 +13,9 @@ import pytest
 
 from primetime.agents.audience import parquet
 from primetime.agents.audience.settle import settle
-from primetime.archive.hadoop import Hadoop
 from primetime.cli import warehouse_files
 from primetime.core.terminal.console import Console
+from primetime.data.archive.hadoop import Hadoop
 from roles.hdfs.settings import HdfsDatanode
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.broadcasts import config, deliver, votes
@@ -39,7 +39,7 @@ def settled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[bytes]:
     config_file.write_bytes(msgspec.json.encode(declared, enc_hook=str))
     program = [sys.executable, "-m", "primetime.agents.audience"]
     monkeypatch.setattr(
-        "primetime.workflows.warehouse_files.audience_command",
+        "primetime.workflows.data.warehouse_files.audience_command",
         lambda _, *words: [*program, *words, "--config", str(config_file)],
     )
     yield parquet.file_of(tmp_path / "shows", SHOW).read_bytes()
@@ -68,7 +68,7 @@ def test_hdfs_has_it(settled: bytes, machine: Machine, monkeypatch: pytest.Monke
         command = machine.java(SHELL, *here, "-fs", f"hdfs://{machine.address}:{RPC}", *words)
         return subprocess.run(command, input=content, capture_output=True)
 
-    monkeypatch.setattr("primetime.workflows.warehouse_files.hadoop_of", lambda _: shell)
+    monkeypatch.setattr("primetime.workflows.data.warehouse_files.hadoop_of", lambda _: shell)
     for _ in range(2):
         export("hdfs:///history")
     assert Hadoop("/history", shell).read(NAME) == settled

@@ -18,9 +18,9 @@ from primetime.cli import warehouse_files as command
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
-from primetime.storage.warehouse.audiences import Config
+from primetime.data.storage.warehouse.audiences import Config
 from primetime.topology import load
-from primetime.workflows import warehouse_files
+from primetime.workflows.data import warehouse_files
 from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.waiting import wait_for

@@ -15,7 +15,7 @@ from primetime.inventory.model import HostAccess, Inventory
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
-from primetime.workflows import trial_vote
+from primetime.workflows.diagnosis import trial_vote
 from tests.support.production import PRODUCTION
 from tests.support.servers.collector_server import collector
 

@@ -13,11 +13,11 @@ import msgspec
 import pytest
 
 from primetime.agents.audience.settle import settle
-from primetime.archive.databases.address import Address, address
-from primetime.archive.databases.copying import ROWS
 from primetime.cli.warehouse_copy import EVENTS, export
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
+from primetime.data.archive.databases.address import Address, address
+from primetime.data.archive.databases.copying import ROWS
 from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.servers import mariadb_server
 from tests.support.servers.postgres_server import PORT, PostgresServer
@@ -49,7 +49,7 @@ SELECTED = (
 
 COPYING = """
 import json, sys
-from primetime.archive.databases.address import Address
+from primetime.data.archive.databases.address import Address
 from primetime.cli.warehouse_copy import export
 from primetime.core.terminal.console import Console
 source, show, to, password = json.load(sys.stdin)

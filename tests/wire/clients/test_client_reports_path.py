@@ -17,11 +17,11 @@ import yaml
 
 from bench.ports import free_port
 from primetime.core.paths import REPO
+from primetime.data.storage.spool.client_report import ClientReport, parse
+from primetime.data.storage.spool.directory import Spool
 from primetime.rolespec import alerts
 from primetime.shows.report import clients
 from primetime.shows.report.time_range import Window
-from primetime.storage.spool.client_report import ClientReport, parse
-from primetime.storage.spool.directory import Spool
 from tests.support.client_reports import report
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.servers.prometheus_server import prometheus_server

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.machines.background import BackgroundProcess
+from primetime.providers.local.background import BackgroundProcess
 from tests.support.waiting import wait_for
 
 NAME, KIND = "test-attended", "waits"
@@ -76,7 +76,7 @@ def test_one_that_does_not_end_is_killed(attendant: BackgroundProcess) -> None:
 def test_one_that_does_not_start_is_reported_with_its_log(
     attendant: BackgroundProcess, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("primetime.machines.background.START_TIMEOUT_S", 1)
+    monkeypatch.setattr("primetime.providers.local.background.START_TIMEOUT_S", 1)
     with pytest.raises(PrimetimeError, match=r"waits of test-attended did not start: see .*waits-test-attended\.log"):
         attendant.begin("tests.no_such_module", [])
     error = "No module named tests.no_such_module"

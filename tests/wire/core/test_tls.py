@@ -9,10 +9,10 @@ import pytest
 from libcloud.common.base import Connection
 from libcloud.dns.drivers.cloudflare import CloudFlareDNSDriver
 
-from primetime.archive.places import BucketAccess, open_destination
 from primetime.certificates import dns
 from primetime.core import notices, tls
 from primetime.core.errors import PrimetimeError
+from primetime.data.archive.places import BucketAccess, open_destination
 from primetime.drivers.aws import credentials
 from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.ssm_parameters import ParametersDriver

@@ -13,8 +13,8 @@ import yaml
 from bench.ports import free_port
 from primetime.core import http_client
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.drills import checks
-from primetime.drills.cluster import Cluster
+from primetime.shows.drills import checks
+from primetime.shows.drills.cluster import Cluster
 from primetime.shows.report.prometheus import Prometheus
 from tests.support.waiting import CLUSTER_S, wait_for
 

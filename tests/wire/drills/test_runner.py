@@ -8,13 +8,13 @@ from functools import partial
 import pytest
 
 from primetime.core.event import ID_LENGTH, qualifier, row_key, ulid
-from primetime.core.steps import ERROR, FAILED, OK, SKIPPED
-from primetime.drills import feature, runner
-from primetime.drills.cluster import Cluster
-from primetime.drills.runner import BEFORE, StepResult
-from primetime.rehearsal.probe import Entrance
-from primetime.storage.hbase import Hbase
-from primetime.storage.hbase.encoding import Cell
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.hbase.encoding import Cell
+from primetime.shows.drills import feature, runner
+from primetime.shows.drills.cluster import Cluster
+from primetime.shows.drills.runner import BEFORE, StepResult
+from primetime.shows.rehearsal.probe import Entrance
 from tests.support.servers.collector_server import SHOW
 from tests.support.shipper.process import Shipper
 from tests.support.waiting import wait_for

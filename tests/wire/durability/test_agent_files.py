@@ -13,7 +13,7 @@ from primetime.agents.shipper.orphan_segments import OrphanCloser
 from primetime.agents.stream_reader.__main__ import RefusedEvents
 from primetime.agents.stream_reader.checkpoints import Checkpoints
 from primetime.core.paths import REPO
-from primetime.storage.spool.directory import Kind, SegmentId, Spool
+from primetime.data.storage.spool.directory import Kind, SegmentId, Spool
 from tests.support.shipping import SPOOL, Writer, event
 from tests.support.system_calls import traced
 

@@ -10,9 +10,9 @@ import pytest
 from pyinfra.api import StringCommand
 
 from primetime.agents.audience import parquet
-from primetime.archive.places import open_destination
 from primetime.certificates import own_authority
 from primetime.converge import operations
+from primetime.data.archive.places import open_destination
 from tests.support.system_calls import replacement, traced
 
 EIO = "Input/output error"

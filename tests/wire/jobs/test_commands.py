@@ -17,20 +17,20 @@ import redis
 from primetime import cli
 from primetime.core import http_client
 from primetime.core.terminal.console import Console
+from primetime.data.storage.hbase import rpc
+from primetime.data.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import forgotten
 from primetime.drivers.processes.node import SPOOL
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.jobs.channel import Channel
 from primetime.jobs.follower import Follower
-from primetime.shows import leftovers, retention
+from primetime.shows.erasure import leftovers, retention
 from primetime.shows.ready import services
-from primetime.storage.hbase import rpc
-from primetime.storage.hbase.thrift_gateway import Gateway
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import forgotten
 from primetime.topology import load
 from primetime.topology.secrets import earlier
-from primetime.workflows import forget
+from primetime.workflows.data import forget
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.polls import ballot
 from tests.support.servers.process_cluster import process_cluster

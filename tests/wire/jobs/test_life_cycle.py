@@ -26,7 +26,7 @@ pytestmark = pytest.mark.release
 
 COMMAND = """
 import signal, sys
-from primetime.core import interrupts
+from primetime.core.processes import interrupts
 from tests.support import sample_jobs as jobs
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 interrupts.install()

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from primetime.agents.shipper.spool_survey import survey
-from primetime.ledger.check import report as ledger_report
-from primetime.ledger.report import Report
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.rehearsal.certificate import Certificate, check
-from primetime.rehearsal.plan import Plan
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables.ledger import everything
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables.ledger import everything
+from primetime.shows.ledger.check import report as ledger_report
+from primetime.shows.ledger.report import Report
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.rehearsal.certificate import Certificate, check
+from primetime.shows.rehearsal.plan import Plan
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import rehearse_on, shipper
 from tests.support.servers.collector_server import SHOW, Server, collector

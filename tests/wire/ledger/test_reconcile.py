@@ -16,13 +16,13 @@ from primetime.agents.shipper.segment_cleanup import OtherSink
 from primetime.agents.shipper.spool_survey import pending, survey
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import SALTS, qualifier, row_key, ulid
-from primetime.ledger import dead_letters
-from primetime.ledger.fence import FENCE_KEY
-from primetime.ledger.reconcile import MAX_LISTED_DIFFERENCES, Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage import classify
-from primetime.storage.spool.directory import SegmentId, Spool
-from primetime.storage.tables import dead_letters as deadletters
+from primetime.data.storage import classify
+from primetime.data.storage.spool.directory import SegmentId, Spool
+from primetime.data.storage.tables import dead_letters as deadletters
+from primetime.shows.ledger import dead_letters
+from primetime.shows.ledger.fence import FENCE_KEY
+from primetime.shows.ledger.reconcile import MAX_LISTED_DIFFERENCES, Collectors, Reconciled, reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.recorded_data import put_cells, unpack
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, Writer, event, vote
@@ -312,7 +312,9 @@ def test_a_fence_that_expires_during_the_votes_is_reported(way: Path_, monkeypat
     scene(way).seal()
     way.ship()
     way.client.delete(f"vote:{SHOW}:final")
-    monkeypatch.setattr("primetime.ledger.reconcile._tally_keys", lambda client, _: client.delete(FENCE_KEY) and set())
+    monkeypatch.setattr(
+        "primetime.shows.ledger.reconcile._tally_keys", lambda client, _: client.delete(FENCE_KEY) and set()
+    )
     with pytest.raises(PrimetimeError, match="run the command again"):
         way.reconcile(apply=True)
     assert way.client.exists(f"vote:{SHOW}:final") == 0
@@ -439,7 +441,7 @@ def test_a_replayed_letter_makes_room_for_another(way: Path_, monkeypatch: pytes
     monkeypatch.setattr(
         dead_letters, "select", lambda event: classify.select(event.replace(b"nonsense", ulid(1, 1).encode()))
     )
-    monkeypatch.setattr("primetime.storage.tables.batch.select", dead_letters.select)
+    monkeypatch.setattr("primetime.data.storage.tables.batch.select", dead_letters.select)
     assert dead_letters.replay(way.hbase, None, "", silent).stored == 1
     way.ship(HbaseSink(Spool(way.spool), way.hbase, settle_s=0, most_dead_letters=1))
     assert Spool(way.spool).scan() == {}

@@ -7,14 +7,14 @@ import pytest
 import redis
 
 from primetime.core.errors import PrimetimeError
-from primetime.ledger import dead_letters
-from primetime.ledger import reconcile as reconciling
-from primetime.ledger.fence import FENCE_KEY
-from primetime.ledger.reconcile import Collectors, Reconciled, reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.dead_letters import DeadLetter
-from primetime.storage.tables.ledger import DONE, LOST, OPEN, Row
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.dead_letters import DeadLetter
+from primetime.data.storage.tables.ledger import DONE, LOST, OPEN, Row
+from primetime.shows.ledger import dead_letters
+from primetime.shows.ledger import reconcile as reconciling
+from primetime.shows.ledger.fence import FENCE_KEY
+from primetime.shows.ledger.reconcile import Collectors, Reconciled, reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.servers.redis_server import RedisServer
 from tests.support.shipping import RECEIVED_MS, SHOW, SPOOL, MemoryHbase, event
 from tests.support.waiting import wait_for
@@ -113,7 +113,7 @@ def test_the_fence_is_renewed_again_after_a_failed_renewal(
     client: redis.Redis, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The first renewal is after a second, and fails."""
-    monkeypatch.setattr("primetime.ledger.fence.FENCE_TTL_S", 6)
+    monkeypatch.setattr("primetime.shows.ledger.fence.FENCE_TTL_S", 6)
     renew, failures = client.expire, [redis.ConnectionError("for a moment")]
 
     def expire(key: str, seconds: int) -> Any:

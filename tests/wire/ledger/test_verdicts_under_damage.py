@@ -9,12 +9,12 @@ from random import Random
 
 import pytest
 
-from primetime.ledger import vanished_spools
-from primetime.ledger.report import text_lines
-from primetime.ledger.shipped import check_shipped
-from primetime.shows.polls.completeness import count_and_compare
-from primetime.storage.hbase import Hbase
-from primetime.storage.polls.records import Mark, Poll
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.shows.ledger import vanished_spools
+from primetime.shows.ledger.report import text_lines
+from primetime.shows.ledger.shipped import check_shipped
+from primetime.shows.polls.count.completeness import count_and_compare
 from tests.support import seeds
 from tests.support.damaged_cluster import SHOW, VOTE, Cluster, MemoryStore, RealStore
 from tests.support.hbase.loopback import running

@@ -12,9 +12,9 @@ import pytest
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.cli import warehouse as verb
 from primetime.core.terminal.console import Console
+from primetime.data.storage.spool.directory import Spool
 from primetime.inventory.clients.warehouse import loads
-from primetime.ledger.warehouse import check, rebuild
-from primetime.storage.spool.directory import Spool
+from primetime.shows.ledger.warehouse import check, rebuild
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.shipper.warehouse_sink import ship_events, write_all_kinds
 from tests.support.shipping import SHOW, SPOOL, MemoryHbase, Writer, event

@@ -10,22 +10,23 @@ from typing import Any
 
 import pytest
 
-from primetime.archive.databases import table
 from primetime.artifacts.release import procfile, source
 from primetime.cli.stage import parsed_scale
-from primetime.core import paths, quantities
+from primetime.core import paths
 from primetime.core.event import crockford
-from primetime.core.text_files import read_text
-from primetime.drills import feature
-from primetime.rehearsal.plan import Plan
+from primetime.core.parsing import quantities
+from primetime.core.parsing.text_files import read_text
+from primetime.data.archive.databases import table
+from primetime.data.storage import classify
+from primetime.data.storage.hbase import encoding
 from primetime.shows.audience import friends, rundown
+from primetime.shows.drills import feature
+from primetime.shows.rehearsal.plan import Plan
 from primetime.shows.report.time_range import report_window
-from primetime.storage import classify
-from primetime.storage.hbase import encoding
 from primetime.topology.parsing import yaml_source
 from primetime.topology.shows.capacity import Load
-from primetime.workflows import rehearse
-from primetime.workflows.show_calendar import end_of_period
+from primetime.workflows.shows import rehearse
+from primetime.workflows.shows.show_calendar import end_of_period
 from tests.support import limit_probes as probes
 from tests.support import shipping
 from tests.support.aws.topologies import topology

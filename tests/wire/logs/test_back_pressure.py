@@ -10,9 +10,9 @@ from jinja2 import Template
 from bench import servers
 from bench.log_programs import RECEIVER, LogPrograms
 from bench.ports import free_port
-from primetime.archive import logs
-from primetime.archive.places import Folder
 from primetime.core.paths import REPO
+from primetime.data.archive import logs
+from primetime.data.archive.places import Folder
 from primetime.logs import archive_job
 from tests.support.waiting import wait_for
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import duckdb
 import pytest
 
-from primetime.archive import log_lines, logs, shows
-from primetime.archive.places import Folder
 from primetime.artifacts.bundle import SPARK, wheels
+from primetime.data.archive import log_lines, logs, shows
+from primetime.data.archive.places import Folder
 from tests.support.archived_show import EVENTS, SHOW, quiet
 from tests.support.docs.documented import texts
 from tests.support.log_store import archive_lines

@@ -16,8 +16,8 @@ import pytest
 from bench.log_programs import RECEIVER, LogPrograms
 from primetime.agents.standalone.logs.journal_entries import is_deleted
 from primetime.agents.standalone.logs.sender import post
-from primetime.archive import logs
-from primetime.archive.places import Folder, open_destination
+from primetime.data.archive import logs
+from primetime.data.archive.places import Folder, open_destination
 from primetime.logs import archive_job, query
 from tests.support import seeds
 from tests.support.waiting import stretch, wait_for

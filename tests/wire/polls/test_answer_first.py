@@ -6,10 +6,11 @@ from threading import Barrier
 import pytest
 
 from primetime.cli import poll_actions as command
-from primetime.shows.polls import clocks, count_jobs, questions
-from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.tables.slices import ORDER, SMALL_SCANS
-from primetime.workflows import poll_results
+from primetime.data.storage.polls import in_hbase, in_redis
+from primetime.data.storage.tables.slices import ORDER, SMALL_SCANS
+from primetime.shows.polls import clocks, questions
+from primetime.shows.polls.actions import poll_results
+from primetime.shows.polls.count import count_jobs
 from tests.support.poll_studio import Studio
 from tests.support.polls import ballot
 

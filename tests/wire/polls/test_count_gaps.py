@@ -8,18 +8,18 @@ import requests
 
 from primetime.agents.shipper import count_repairer, positioned_sink
 from primetime.agents.shipper.spool_recorder import SpoolRecorder
-from primetime.core import metrics_text
-from primetime.ledger import redis_progress
-from primetime.ledger.fence import hold_fence
-from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.shows import poll_gains
+from primetime.core.parsing import metrics_text
+from primetime.data.storage.counts import basis, past, totals
+from primetime.data.storage.counts.keys import basis_key, lease_key
+from primetime.data.storage.polls import in_hbase, restores
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import digests, forgotten, spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord
+from primetime.shows.flow import poll_gains
+from primetime.shows.ledger import redis_progress
+from primetime.shows.ledger.fence import hold_fence
+from primetime.shows.ledger.reconcile import Collectors, reconcile
 from primetime.shows.polls import lifecycle
-from primetime.storage.counts import basis, past, totals
-from primetime.storage.counts.keys import basis_key, lease_key
-from primetime.storage.polls import in_hbase, restores
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import digests, forgotten, spool_records
-from primetime.storage.tables.spool_records import SpoolRecord
 from tests.support.poll_studio import instant
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, Shipper, ballot, nonzero, order
 from tests.support.servers.collector_server import collector

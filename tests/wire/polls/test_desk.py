@@ -14,15 +14,15 @@ import pytest
 
 from primetime.certificates import own_authority
 from primetime.cli import stage_desk
-from primetime.core import identity
 from primetime.core.errors import UsageError
 from primetime.core.paths import home
+from primetime.core.records import identity
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import in_hbase
+from primetime.shows.flow.vote_flow import Step
 from primetime.shows.polls import lifecycle
 from primetime.shows.polls.clocks import TOLERANCE_MS
-from primetime.shows.vote_flow import Step
-from primetime.stage.desk import links, orders, readings, session, view
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import in_hbase
+from primetime.shows.stage.desk import links, orders, readings, session, view
 from primetime.topology import load
 from tests.support.desk import DeskStudio, Person
 from tests.support.docs.shown_output import assert_shown
@@ -273,7 +273,7 @@ def test_a_table_that_differs_from_the_result_is_not_delivered(studio, anna, mon
     vote(studio, first="a")
     studio.poll("close")
     assert studio.poll("result").code == 0
-    monkeypatch.setattr("primetime.shows.polls.table.periods_with_votes", lambda *_: [])
+    monkeypatch.setattr("primetime.shows.polls.exports.table.periods_with_votes", lambda *_: [])
     status, body = anna.request("/votes.csv?poll=final&round=1")
     assert (status, body.decode()) == (409, "failed: the table has 0 votes for a, and the result has 1")
 

@@ -8,8 +8,8 @@ import pytest
 from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 
-from primetime.shows.vote_flow import Step
-from primetime.storage.polls import in_hbase
+from primetime.data.storage.polls import in_hbase
+from primetime.shows.flow.vote_flow import Step
 from primetime.topology import load
 from tests.support.browser import chromium
 from tests.support.desk import DeskStudio, Page

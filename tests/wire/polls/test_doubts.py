@@ -5,12 +5,12 @@ import shlex
 
 import pytest
 
-from primetime.ledger import redis_progress
+from primetime.data.storage.polls.tally import Tally
+from primetime.shows.ledger import redis_progress
 from primetime.shows.polls import questions
-from primetime.shows.polls.ballots import Sample
+from primetime.shows.polls.actions import orders
+from primetime.shows.polls.count.ballots import Sample
 from primetime.shows.polls.times import utc
-from primetime.storage.polls.tally import Tally
-from primetime.workflows import polls
 from tests.support.poll_studio import Studio, instant, terminal
 from tests.support.polls import ballot
 from tests.support.viewers import viewer
@@ -110,7 +110,7 @@ def test_an_opening_without_hbase_has_live_counts_at_once(studio):
 
 def test_a_gap_in_the_live_counts_does_not_affect_the_result(studio, monkeypatch):
     vote(studio, "b", range(40))
-    monkeypatch.setattr(polls.live_counts, "follow_order", lambda *_: None)
+    monkeypatch.setattr(orders.live_counts, "follow_order", lambda *_: None)
     studio.poll("open", "--at", utc(instant()))
     vote(studio, "a", range(5))
     studio.poll("close")

@@ -6,10 +6,10 @@ import urllib.request
 import pytest
 
 from primetime.agents.guard import live_polls
-from primetime.core import metrics_text
-from primetime.shows import poll_gains
-from primetime.storage.polls import last_votes
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.core.parsing import metrics_text
+from primetime.data.storage.polls import last_votes
+from primetime.data.storage.spool.directory import ANSWERS_FILE
+from primetime.shows.flow import poll_gains
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import Shipper, ballot
 from tests.support.waiting import wait_for

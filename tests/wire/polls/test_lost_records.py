@@ -2,8 +2,8 @@
 
 import pytest
 
-from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.data.storage.polls import in_hbase, in_redis
+from primetime.data.storage.spool.directory import ANSWERS_FILE
 from tests.support.polls import CLOSED_MS, Shipper, ballot
 from tests.support.shipping import SHOW, Writer
 

@@ -12,9 +12,9 @@ from random import Random
 
 import pytest
 
-from primetime.shows import forget_viewer
+from primetime.data.storage.tables import forgotten
+from primetime.shows.erasure import forget_viewer
 from primetime.shows.polls.times import utc
-from primetime.storage.tables import forgotten
 from tests.support import backups, seeds
 from tests.support.past_evening import PastEvening
 from tests.support.polls import ballot, nonzero, recount

@@ -10,12 +10,12 @@ from random import Random
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup.vault import Vault
-from primetime.shows import forget_viewer
+from primetime.data.archive.places import Folder
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.polls.tally import KINDS
+from primetime.data.storage.tables import forgotten
+from primetime.shows.erasure import forget_viewer
 from primetime.shows.polls.times import utc
-from primetime.storage.polls.tally import KINDS
-from primetime.storage.tables import forgotten
 from primetime.topology.shows import series
 from tests.support import backups
 from tests.support.ledger_checks import checked, drop_events, kinds, restore

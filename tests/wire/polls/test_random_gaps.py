@@ -15,12 +15,12 @@ import redis
 
 from primetime.agents.shipper import count_repairer, positioned_sink
 from primetime.agents.shipper.spool_recorder import SpoolRecorder
+from primetime.data.storage.counts import repair
+from primetime.data.storage.counts.repair import _Repair
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import restores
+from primetime.data.storage.spool.directory import ANSWERS_FILE, Spool
 from primetime.shows.polls.times import utc
-from primetime.storage.counts import repair
-from primetime.storage.counts.repair import _Repair
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import restores
-from primetime.storage.spool.directory import ANSWERS_FILE, Spool
 from tests.support import seeds
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import Shipper, ballot, nonzero

@@ -13,13 +13,14 @@ import pytest
 import redis
 
 from primetime.agents.shipper import spool_survey
-from primetime.core.brand import Brand
-from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.shows.polls import ballots, notary
+from primetime.core.shows.brand import Brand
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.spool.directory import Spool
+from primetime.shows.ledger.reconcile import Collectors, reconcile
+from primetime.shows.ledger.spool_survey import SurveyedSpool
 from primetime.shows.polls.clocks import Clocks
-from primetime.storage.polls import in_hbase
-from primetime.storage.spool.directory import Spool
+from primetime.shows.polls.count import ballots
+from primetime.shows.polls.exports import notary
 from tests.support.polls import SPEC, Shipper, ballot, nonzero, recount
 from tests.support.python_client import viewer_token
 from tests.support.servers.collector_server import collector

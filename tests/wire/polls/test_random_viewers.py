@@ -12,8 +12,8 @@ from random import Random
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.shows import forget_viewer
-from primetime.storage.polls.tally import KINDS
+from primetime.data.storage.polls.tally import KINDS
+from primetime.shows.erasure import forget_viewer
 from tests.support import seeds
 from tests.support.faulty_votes import MISTAKES
 from tests.support.poll_studio import Studio, instant

@@ -10,10 +10,10 @@ import redis
 import requests
 
 from primetime.agents.shipper import poll_publisher
-from primetime.core import metrics_text
+from primetime.core.parsing import metrics_text
 from primetime.core.paths import REPO
 from primetime.core.poll_spec import PollSpec
-from primetime.shows import poll_gains
+from primetime.shows.flow import poll_gains
 from primetime.shows.polls import clocks, read_tokens
 from primetime.shows.polls.stores import Stores
 from tests.support import python_client

@@ -6,10 +6,10 @@ from datetime import timedelta
 import pytest
 
 from primetime.core.terminal.console import Console
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import parse_polls
 from primetime.shows.polls.times import utc
 from primetime.shows.ready.polls import list_polls
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import parse_polls
 from primetime.topology.shows import series
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero

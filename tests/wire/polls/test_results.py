@@ -7,24 +7,25 @@ from types import SimpleNamespace
 import pytest
 import redis
 
-from primetime.archive.places import Folder
-from primetime.backup import snapshot
-from primetime.backup.taking import Shrunk
-from primetime.backup.vault import Vault
-from primetime.core.brand import Brand
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import REPO
-from primetime.ledger import shipped
-from primetime.ledger.spool_survey import SurveyedSpool
-from primetime.shows.polls import notary, read_tokens
+from primetime.core.shows.brand import Brand
+from primetime.data.archive.places import Folder
+from primetime.data.backup import snapshot
+from primetime.data.backup.taking import Shrunk
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import parse_tokens
+from primetime.data.storage.tables import spool_records
+from primetime.data.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.shows.ledger import shipped
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.polls import read_tokens
+from primetime.shows.polls.exports import notary
 from primetime.shows.polls.stores import NoStore
+from primetime.shows.polls.vote_results import results
 from primetime.shows.report.polls import settle
-from primetime.shows.vote_results import results
-from primetime.stage.room import Room
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import parse_tokens
-from primetime.storage.tables import spool_records
-from primetime.storage.tables.spool_records import SpoolRecord, SpoolState
+from primetime.shows.stage.room import Room
 from primetime.topology import load
 from tests.support import backups
 from tests.support.ledger_checks import surveying

@@ -5,10 +5,10 @@ import io
 
 import pytest
 
-from primetime.ledger.recount_from_hbase import is_void
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import parse_windows
+from primetime.shows.ledger.recount_from_hbase import is_void
 from primetime.shows.polls.times import utc
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import parse_windows
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount
 

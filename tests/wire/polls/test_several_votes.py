@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from primetime.storage.spool.directory import ANSWERS_FILE
+from primetime.data.storage.spool.directory import ANSWERS_FILE
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount
 

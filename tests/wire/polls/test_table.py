@@ -14,8 +14,8 @@ import pytest
 from primetime.artifacts import loops as compiler
 from primetime.core.native import loops
 from primetime.core.paths import REPO
-from primetime.shows import forget_viewer
-from primetime.storage.polls.tally import KINDS
+from primetime.data.storage.polls.tally import KINDS
+from primetime.shows.erasure import forget_viewer
 from tests.support.faulty_votes import MISTAKES
 from tests.support.poll_studio import Studio, instant
 from tests.support.polls import ballot, nonzero, recount

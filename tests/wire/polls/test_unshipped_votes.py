@@ -3,9 +3,9 @@
 import pytest
 
 from primetime.cli import archive as archive_command
-from primetime.ledger import unread_segments
+from primetime.shows.ledger import unread_segments
 from primetime.topology import load
-from primetime.workflows import archive
+from primetime.workflows.data import archive
 from tests.support.poll_studio import Studio
 from tests.support.polls import ballot
 from tests.support.servers.collector_server import collector

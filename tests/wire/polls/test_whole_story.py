@@ -12,10 +12,10 @@ from selenium.webdriver.common.by import By
 
 from bench.ports import free_port
 from primetime.core import http_client
-from primetime.drills import feature, runner
-from primetime.drills.changes import Changes
-from primetime.drills.cluster import connect
 from primetime.inventory.live import live
+from primetime.shows.drills import feature, runner
+from primetime.shows.drills.changes import Changes
+from primetime.shows.drills.cluster import connect
 from primetime.shows.polls.times import utc
 from primetime.topology import load
 from primetime.workflows.control.session_state import DRILL, StateFile

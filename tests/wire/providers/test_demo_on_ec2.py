@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from moto.core import DEFAULT_ACCOUNT_ID
 
-from primetime.core import identity
 from primetime.core.paths import REPO
+from primetime.core.records import identity
 from primetime.providers.ec2.demo import resources
 from primetime.providers.ec2.demo.instance import Login
 from primetime.providers.ec2.demo.resources import EXPIRES, GRACE, Launch

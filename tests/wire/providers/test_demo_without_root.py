@@ -8,8 +8,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from primetime.storage.hbase import rpc
-from primetime.storage.protobuf import field
+from primetime.data.storage.hbase import rpc
+from primetime.data.storage.protobuf import field
 from primetime.workflows.control import page_process
 from tests.support.hosts.live_page import ask
 from tests.support.servers.process_cluster import NAME, process_cluster

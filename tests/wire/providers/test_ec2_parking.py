@@ -23,10 +23,10 @@ from primetime.certificates import pem
 from primetime.cli import _run
 from primetime.core import notices, ssh
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.progress import SILENT
-from primetime.core.refusals import Frozen, ShowOnAir
+from primetime.core.guards.refusals import Frozen, ShowOnAir
+from primetime.core.messages.progress import SILENT
+from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console
-from primetime.core.verdict import Verdict
 from primetime.drivers.aws.autoscaling_types import ScheduledAction
 from primetime.drivers.aws.query_protocol import tagged
 from primetime.drivers.aws.tags import NAME, OWNER
@@ -43,11 +43,12 @@ from primetime.providers.ec2.scaling import change_freeze
 from primetime.topology import Topology, parse
 from primetime.topology.ec2.names import EXPIRY_ACTION
 from primetime.topology.secrets import topology as secrets
-from primetime.workflows import certificate, parking
-from primetime.workflows.down import down
-from primetime.workflows.plan import plan
-from primetime.workflows.policy import Overrides
-from primetime.workflows.up import up
+from primetime.workflows.credentials import certificate
+from primetime.workflows.ec2 import parking
+from primetime.workflows.guards.policy import Overrides
+from primetime.workflows.lifecycle.down import down
+from primetime.workflows.lifecycle.plan import plan
+from primetime.workflows.lifecycle.up import up
 from tests.support.aws.account import OPERATOR, TEXT
 from tests.support.aws.answers import Answers
 from tests.support.aws.moto_server import REGION

@@ -6,16 +6,16 @@ from primetime.inventory.records import guard_record
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.scaling import show_extension
 from primetime.providers.ec2.state import BucketState
-from primetime.workflows import show_extend
-from primetime.workflows.changing import to_apply
-from primetime.workflows.policy import NO_OVERRIDES
+from primetime.workflows.guards.changing import to_apply
+from primetime.workflows.guards.policy import NO_OVERRIDES
+from primetime.workflows.shows import show_extend
 from tests.support.aws.guarded import without_history
 
 
 @pytest.fixture
 def evening(season, monkeypatch):
     """A show for six collectors began an hour ago. Its overrun ends in 30 minutes."""
-    for module in ("workflows.show_extend", "inventory.records.extensions"):
+    for module in ("workflows.shows.show_extend", "inventory.records.extensions"):
         monkeypatch.setattr(f"primetime.{module}.datetime", show_extension.datetime)
     season.show_in(-60)
     return season

@@ -3,8 +3,8 @@
 import pytest
 
 from primetime.providers.base import UpOptions
-from primetime.workflows.plan import plan
-from primetime.workflows.up import up
+from primetime.workflows.lifecycle.plan import plan
+from primetime.workflows.lifecycle.up import up
 from tests.support.aws.account import TEXT, StrictAccount, account
 
 __all__ = ["account"]

@@ -16,7 +16,7 @@ import pytest
 import yaml
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.core.refusals import ShowOnAir
+from primetime.core.guards.refusals import ShowOnAir
 from primetime.core.waiting import wait_for
 from primetime.drivers.aws import query_protocol
 from primetime.drivers.aws.connection import AwsConnection
@@ -30,9 +30,9 @@ from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.resources.resource import owner_tags
 from primetime.providers.ec2.scaling import change_freeze, orphaned_spools
 from primetime.topology import Topology, load, parse
-from primetime.workflows.changing import require_allowed
-from primetime.workflows.policy import Overrides
-from primetime.workflows.scaling_groups import scale
+from primetime.workflows.ec2.scaling_groups import scale
+from primetime.workflows.guards.changing import require_allowed
+from primetime.workflows.guards.policy import Overrides
 from tests.conftest import Cli
 from tests.support.aws import guarded
 from tests.support.aws.moto_server import REGION, Moto

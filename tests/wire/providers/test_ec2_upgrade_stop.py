@@ -6,7 +6,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory.records import converge_record, upgrade_stop
 from primetime.providers.base import UpOptions
 from primetime.providers.ec2.resources.lookup import find
-from primetime.workflows.up import up
+from primetime.workflows.lifecycle.up import up
 from tests.support.aws.account import OPERATOR, TEXT
 
 pytestmark = pytest.mark.release

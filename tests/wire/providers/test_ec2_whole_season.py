@@ -8,7 +8,7 @@ import pytest
 from primetime.agents.guard.show_freeze import Quiet
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import PermissionMissing, Refusal
-from primetime.machines.notifications import Alertmanager
+from primetime.maintenance.notifications import Alertmanager
 from primetime.providers.base import PlanOptions
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.provider import Ec2Provider

@@ -24,7 +24,7 @@ from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.resources.lookup import find
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount
 from tests.support.aws.moto_server import IMAGE, REGION
 

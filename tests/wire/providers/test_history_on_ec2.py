@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import history as in_backups
-from primetime.backup.vault import Vault
 from primetime.cli import _parser, _run, history_entry
-from primetime.core import identity
 from primetime.core.errors import PrimetimeError
-from primetime.core.history import Entry
+from primetime.core.records import identity
+from primetime.core.records.history import Entry
 from primetime.core.terminal.console import Console
+from primetime.data.archive.places import Folder
+from primetime.data.backup import history as in_backups
+from primetime.data.backup.vault import Vault
 from primetime.inventory import backup_keys
 from primetime.inventory.records import history
 from primetime.providers.ec2 import lock
@@ -28,7 +28,7 @@ WITH_BACKUP = f"{TEXT.partition('  collector:')[0]}{STORE}backup: {{to: 's3://sa
 @pytest.fixture(autouse=True)
 def own_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 600)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 600)
 
 
 def record(topology: Topology, exit_code: int) -> None:
@@ -63,7 +63,7 @@ def test_the_history_and_the_key_of_the_backups_outlive_the_cluster(account: Str
 
 def test_a_command_ends_although_aws_does_not_answer(account: StrictAccount, monkeypatch: pytest.MonkeyPatch) -> None:
     topology, may_answer = account.declare(), threading.Event()
-    monkeypatch.setattr("primetime.workflows.history_entry.SEND_TIMEOUT_S", 0.0)
+    monkeypatch.setattr("primetime.workflows.guards.history_entry.SEND_TIMEOUT_S", 0.0)
     account.proxy.faults = lambda action: may_answer.wait() and None
     threads = set(threading.enumerate())
     try:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core import notices
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.drivers.aws.errors import NoCapacity
 from primetime.providers.base import UpOptions
 from primetime.providers.ec2 import up_down
@@ -15,7 +15,7 @@ from primetime.providers.ec2.resources.lookup import find
 from primetime.shows.ready import from_outside
 from primetime.shows.ready.result import Warned
 from primetime.topology import parse
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.aws import guarded
 from tests.support.aws.answers import Answers
 from tests.support.aws.behaviours import behaving

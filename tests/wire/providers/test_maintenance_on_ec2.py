@@ -10,7 +10,7 @@ from primetime.core.terminal.console import Console
 from primetime.inventory import availability
 from primetime.inventory.live import live
 from primetime.inventory.records import maintenance
-from primetime.machines.maintenance import updates
+from primetime.maintenance import updates
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.scaling import change_freeze
 from primetime.topology.ec2 import names as ec2_names

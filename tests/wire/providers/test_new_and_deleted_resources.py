@@ -9,7 +9,7 @@ from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources import deletion, step_context
 from primetime.providers.ec2.resources.destroy import Remover
 from primetime.providers.ec2.resources.lookup import find
-from primetime.workflows.changing import changing
+from primetime.workflows.guards.changing import changing
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, TEXT, StrictAccount
 from tests.support.aws.behaviours import Behaviours, Rule
 

@@ -13,7 +13,7 @@ from primetime.converge.removal.record import Record, Resources
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.drivers.aws.tags import NAME, OWNER, SPOOL_DEVICE
 from primetime.drivers.nspawn.ssh import new_key
-from primetime.machines.maintenance import replacement as turns
+from primetime.maintenance import replacement as turns
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.hosts import health, live, node_checks, outdated_nodes, replacement
 from primetime.providers.ec2.planning import preview

@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.core import notices
-from primetime.core.progress import SILENT
+from primetime.core.messages.progress import SILENT
 from primetime.inventory.records import cluster_record
 from primetime.providers.base import UpOptions
 from primetime.providers.ec2 import up_down

@@ -10,9 +10,10 @@ from primetime.providers.ec2 import kinds, losses, up_down
 from primetime.providers.ec2.resources.existing import ExistingResource
 from primetime.providers.ec2.resources.lookup import find
 from primetime.topology import load
-from primetime.workflows import kept_outside, secrets
-from primetime.workflows.down import down
-from primetime.workflows.up import up
+from primetime.workflows.credentials import secrets
+from primetime.workflows.data import kept_outside
+from primetime.workflows.lifecycle.down import down
+from primetime.workflows.lifecycle.up import up
 
 TOPOLOGY = """\
 name: evening

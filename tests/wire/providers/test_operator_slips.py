@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import home
-from primetime.machines.local import expiry
+from primetime.providers.local import expiry
 from tests.support import seeds
 from tests.support.servers.programs import program
 from tests.support.slipping_operator import (

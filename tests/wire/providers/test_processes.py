@@ -14,7 +14,7 @@ from primetime.drivers.processes.node import SESSION, ProcessNode
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.topology import load
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
 from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.waiting import wait_for
 

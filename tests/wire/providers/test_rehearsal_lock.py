@@ -7,7 +7,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.providers.ec2 import lock, up_down
-from primetime.workflows.scaling_groups import scale
+from primetime.workflows.ec2.scaling_groups import scale
 from tests.support.aws import guarded
 from tests.support.aws.account import OPERATOR, StrictAccount
 

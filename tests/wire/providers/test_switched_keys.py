@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from primetime.core.errors import NotAsDeclared
-from primetime.core.refusals import DataProtected
+from primetime.core.guards.refusals import DataProtected
 from primetime.core.terminal.console import Console
 from primetime.drivers.aws.errors import PermissionMissing
 from primetime.inventory.records import guard_record
@@ -19,8 +19,8 @@ from primetime.providers.base import DownOptions, UpOptions
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.lookup import find
 from primetime.topology import Topology
-from primetime.workflows.down import down, remove_nodes
-from primetime.workflows.up import up
+from primetime.workflows.lifecycle.down import down, remove_nodes
+from primetime.workflows.lifecycle.up import up
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount, account
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.docs.first_show_page import EC2, KEY, NAME, filled_in

@@ -12,10 +12,10 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import stretch
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.record import Record
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
 from primetime.workflows.demo.local import patient_plan
 from tests.support.rehearsal.scripted_collector import (
     BUSY,
@@ -241,8 +241,8 @@ def test_several_processes_send_each_update_once(monkeypatch: pytest.MonkeyPatch
 
 PROGRAM = """
 import sys
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.plan import Burst, Plan
 
 port, connections = map(int, sys.argv[1:])
 burst = Burst("01M7YFS0TCSDYY42QP", Plan("quiz", 2000, 0.1, connections=connections))

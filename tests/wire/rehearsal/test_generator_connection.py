@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from primetime.rehearsal.connection import WRITABLE, Connection
+from primetime.shows.rehearsal.connection import WRITABLE, Connection
 
 
 def test_the_rest_of_a_partial_write_follows_in_order() -> None:

@@ -8,8 +8,8 @@ import pytest
 
 from primetime.certificates import own_authority
 from primetime.certificates.trust import Trust
-from primetime.rehearsal import request_log, worker
-from primetime.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
+from primetime.shows.rehearsal import request_log, worker
+from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, WorkerAssignment
 from tests.support.rehearsal.scripted_collector import (
     BUSY,
     HANG_UP,

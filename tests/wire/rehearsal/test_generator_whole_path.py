@@ -10,11 +10,11 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal.certificate import check
-from primetime.rehearsal.plan import Plan
-from primetime.rehearsal.run import rehearse
-from primetime.storage.hbase import Hbase
-from primetime.storage.tables.events import events
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.tables.events import events
+from primetime.shows.rehearsal.certificate import check
+from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.run import rehearse
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import PLAN, rehearse_on, shipper, silent
 from tests.support.servers.collector_server import SHOW, Server, collector
@@ -84,7 +84,7 @@ def test_an_undeclared_show_is_refused(tmp_path: Path) -> None:
 
 
 def test_without_hbase_nothing_is_sent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("primetime.rehearsal.run.BEFORE_S", 0.0)
+    monkeypatch.setattr("primetime.shows.rehearsal.run.BEFORE_S", 0.0)
     with collector() as server:
         with pytest.raises(PrimetimeError, match="HBase"):
             rehearse(PLAN, [("127.0.0.1", server.settings.port)], ("127.0.0.1", free_port()), tmp_path, silent)

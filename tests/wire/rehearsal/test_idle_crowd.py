@@ -4,10 +4,10 @@ import pytest
 
 from bench.ports import free_port
 from primetime.certificates.trust import Trust
-from primetime.rehearsal import worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal import worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.worker_messages import ACKED
 from tests.support.servers.collector_server import SHOW, collector
 
 pytestmark = pytest.mark.release

@@ -17,20 +17,20 @@ from primetime.certificates.trust import Trust
 from primetime.cli import up
 from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
-from primetime.ledger.report import Report
-from primetime.ledger.segment_status import Account, reconcile_segments
-from primetime.ledger.spool_survey import SurveyedSpool
+from primetime.data.storage.counts.encoding import encode
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.spool.segment_stream import Move
+from primetime.data.storage.tables import probe as probe_event
+from primetime.data.storage.tables.ledger import everything
+from primetime.data.storage.warehouse.client import store
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.hosts import health, live
 from primetime.providers.ec2.resources.lookup import find
-from primetime.rehearsal import probe
-from primetime.rehearsal.probe import Entrance, Outdated, Probe, Stopped
-from primetime.storage.counts.encoding import encode
-from primetime.storage.hbase import Hbase
-from primetime.storage.spool.segment_stream import Move
-from primetime.storage.tables import probe as probe_event
-from primetime.storage.tables.ledger import everything
-from primetime.storage.warehouse.client import store
+from primetime.shows.ledger.report import Report
+from primetime.shows.ledger.segment_status import Account, reconcile_segments
+from primetime.shows.ledger.spool_survey import SurveyedSpool
+from primetime.shows.rehearsal import probe
+from primetime.shows.rehearsal.probe import Entrance, Outdated, Probe, Stopped
 from primetime.topology.ec2 import names as ec2_names
 from roles.hbase.settings import HbaseThrift
 from tests.support import evening
@@ -198,7 +198,7 @@ class Cloud:
             return resolve("127.0.0.1", self.routes.get((host, port), port), *more, **named)
 
         monkeypatch.setattr(socket, "getaddrinfo", route)
-        monkeypatch.setattr("primetime.workflows.up._awaits_converge", lambda *_: False)  # no host has ssh
+        monkeypatch.setattr("primetime.workflows.lifecycle.up._awaits_converge", lambda *_: False)  # no host has ssh
         monkeypatch.setattr("primetime.core.connections.socket_path", lambda _: None)  # so `routes` stands in for it
 
     def report(self, log: str) -> None:

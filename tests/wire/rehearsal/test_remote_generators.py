@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal import remote, worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst
-from primetime.rehearsal.run import rehearse
+from primetime.shows.rehearsal import remote, worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst
+from primetime.shows.rehearsal.run import rehearse
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import PLAN, shipper, silent
 from tests.support.servers.collector_server import collector

@@ -11,13 +11,13 @@ import pytest
 import redis
 
 from primetime.core.errors import PrimetimeError
-from primetime.rehearsal.seeding import state_hash
-from primetime.rehearsal.seeding.plant_seed import after
-from primetime.rehearsal.seeding.send import send
-from primetime.rehearsal.seeding.state_hash import Seeded
-from primetime.storage.counts.client import script
-from primetime.storage.counts.encoding import encode
-from primetime.storage.spool.segment_stream import Move
+from primetime.data.storage.counts.client import script
+from primetime.data.storage.counts.encoding import encode
+from primetime.data.storage.spool.segment_stream import Move
+from primetime.shows.rehearsal.seeding import state_hash
+from primetime.shows.rehearsal.seeding.plant_seed import after
+from primetime.shows.rehearsal.seeding.send import send
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.servers.redis_server import RedisServer
 from tests.support.waiting import TIMEOUT_S

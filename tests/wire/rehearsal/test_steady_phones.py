@@ -11,10 +11,10 @@ import pytest
 from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
 from primetime.core.event import row_key
+from primetime.data.storage.hbase import Hbase
 from primetime.project.upgrade_trial.trial import Findings, Limits, judge_accepting, judge_storing
-from primetime.rehearsal.probe import Entrance
-from primetime.rehearsal.steady_phones import POS_MS, SteadyPhones
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal.probe import Entrance
+from primetime.shows.rehearsal.steady_phones import POS_MS, SteadyPhones
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import shipper
 from tests.support.servers.collector_server import SHOW, Server, collector

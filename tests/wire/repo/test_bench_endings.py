@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import REPO, child_environment
-from primetime.core.subprocesses import is_running
+from primetime.core.processes.subprocesses import is_running
 from tests.support.waiting import stretch, wait_for, wait_until_blocked
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux adopts orphans")

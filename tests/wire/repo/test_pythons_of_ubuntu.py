@@ -20,7 +20,7 @@ AGENTS = {
     "warehouse": (bundle.WAREHOUSE, "primetime.agents.audience"),
     "moto": (bundle.MOTO, "moto.server"),
 }
-JOBS = ("primetime.logs.archive_job", "primetime.backup", "primetime.certificates", "primetime.shows.ready")
+JOBS = ("primetime.logs.archive_job", "primetime.data.backup", "primetime.certificates", "primetime.shows.ready")
 
 
 def run_in(made, release, folder, *words):

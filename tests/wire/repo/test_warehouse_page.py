@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.rehearsal.seeding.state_hash import Seeded
+from primetime.shows.rehearsal.seeding.state_hash import Seeded
 from primetime.topology import load
 from tests.support.broadcasts import deliver
 from tests.support.servers.postgres_server import PORT, PostgresServer

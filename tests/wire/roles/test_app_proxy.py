@@ -23,7 +23,7 @@ from bench.ports import free_port
 from primetime.certificates import own_authority
 from primetime.converge.this_host import Peer
 from primetime.core.paths import REPO
-from primetime.core.subprocesses import dies_with_parent
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.waiting import wait_for
 from roles.app.settings import AppWeb
 from roles.balancer.routes import routes

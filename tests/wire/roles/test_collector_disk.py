@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper.orphan_segments import DEAD_AFTER_S, OrphanCloser
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.fault.volume import NO_LOG_FLUSH, SHUTDOWN
 from tests.support.servers.collector_server import (
     AS_COLLECTOR,

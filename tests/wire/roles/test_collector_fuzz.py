@@ -14,7 +14,7 @@ import pytest
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core.event import MAX_POS_MS, ULID
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.servers.collector_server import SHOW, TIMEOUT_S, Server, collector, event, new_id
 from tests.support.shipping import MemoryHbase
 

@@ -8,12 +8,12 @@ from dataclasses import replace
 
 from primetime.agents.shipper.poll_publisher import answer_line
 from primetime.core.poll_spec import PollSpec
-from primetime.core.viewer_tokens import sign_token
-from primetime.rehearsal.show_names import CHECK
-from primetime.shows import poll_gains
-from primetime.storage.polls.records import Mark, Poll
-from primetime.storage.spool.directory import ANSWERS_FILE
-from primetime.storage.tables import probe
+from primetime.core.shows.viewer_tokens import sign_token
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.data.storage.spool.directory import ANSWERS_FILE
+from primetime.data.storage.tables import probe
+from primetime.shows.flow import poll_gains
+from primetime.shows.rehearsal.show_names import CHECK
 from primetime.verify.prometheus_text import read
 from tests.support.servers.collector_server import TIMEOUT_S, Server, collector, compact, event, new_id
 from tests.support.shipping import Writer

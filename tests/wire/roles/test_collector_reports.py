@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from primetime.storage.spool.client_report import DEVICES, parse
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.client_report import DEVICES, parse
+from primetime.data.storage.spool.directory import Spool
 from primetime.verify.prometheus_text import samples
 from tests.support.client_reports import line, report
 from tests.support.servers.collector_server import Server, collector, compact, event

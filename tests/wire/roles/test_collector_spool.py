@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.event import ULID
-from primetime.storage.spool.directory import Spool
+from primetime.data.storage.spool.directory import Spool
 from tests.support.servers.collector_server import TIMEOUT_S, Server, collector, compact, event, new_id
 from tests.support.waiting import wait_for
 

@@ -11,11 +11,11 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.rehearsal import tokens, worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
-from primetime.rehearsal.record import Record
-from primetime.rehearsal.worker_messages import ACKED
+from primetime.shows.rehearsal import tokens, worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
+from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.worker_messages import ACKED
 from primetime.topology import parse
 from primetime.topology.secrets.value import Value
 from tests.support.recorded_data import unpack

@@ -20,8 +20,8 @@ from primetime.core.proxy import VARIABLE, Proxy
 from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.errors import AwsError
 from primetime.drivers.aws.s3 import StorageDriver
-from primetime.machines.maintenance.health import FETCH
-from primetime.machines.notifications import Alertmanager, Routes
+from primetime.maintenance.health import FETCH
+from primetime.maintenance.notifications import Alertmanager, Routes
 from primetime.topology.secrets.value import Value
 from roles.monitoring import routing
 from roles.monitoring.settings import Monitoring

@@ -9,8 +9,8 @@ import pytest
 import requests
 
 from primetime.inventory.service_health import Health
-from primetime.machines.notifications import Alertmanager
-from primetime.shows import vote_flow
+from primetime.maintenance.notifications import Alertmanager
+from primetime.shows.flow import vote_flow
 from primetime.shows.ready import scheduled
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.result import PASSED

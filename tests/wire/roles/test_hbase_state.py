@@ -7,9 +7,9 @@ from urllib.error import HTTPError
 import pytest
 
 from primetime.core.waiting import wait_for
-from primetime.storage.hbase import admin
-from primetime.storage.hbase.gateway_api import TableName
-from primetime.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.hbase import admin
+from primetime.data.storage.hbase.gateway_api import TableName
+from primetime.data.storage.hbase.thrift_gateway import Gateway
 from roles.hbase import tables
 from roles.hbase.settings import HbaseMaster
 from roles.hbase.verify import cluster_metrics

@@ -20,7 +20,7 @@ from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.records import maintenance
 from primetime.providers import driver_provider
 from primetime.shows.polls import lifecycle
-from primetime.workflows import status
+from primetime.workflows.diagnosis import status
 from tests.support.monitoring.faulty_evening import MISTAKES, FaultyEvening, Vote
 from tests.support.monitoring.first_page import read_card
 from tests.support.monitoring.two_shows import LARGE, SMALL

@@ -14,8 +14,8 @@ from primetime.converge.operations import rendered
 from primetime.converge.this_host import Peer
 from primetime.core.parallel import in_parallel
 from primetime.core.paths import REPO
-from primetime.storage.hbase import Hbase
-from primetime.storage.tables.events import with_retries
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.tables.events import with_retries
 from roles.hbase.tables import create_after_start, is_initialised, is_silent
 from roles.hdfs import journal
 from roles.hdfs.settings import HdfsJournalnode

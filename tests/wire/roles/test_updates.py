@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.machines.maintenance.updates import PROGRAM
+from primetime.maintenance.updates import PROGRAM
 from tests.support.apt_repository import SECURITY, STABLE, Repository
 
 INSTALLED = ("current", "held", "ordinary", "superseded", "vulnerable")

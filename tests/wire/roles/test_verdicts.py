@@ -10,7 +10,7 @@ import requests
 from primetime.core.vote_verdicts import DESPITE_ALERT, STATES, STEPS, alert_of
 from primetime.inventory.model import SILENT
 from primetime.inventory.service_health import Fault, Health
-from primetime.shows import vote_flow, vote_losses
+from primetime.shows.flow import vote_flow, vote_losses
 from primetime.topology import NodeSpec
 from roles.monitoring import verdict_library
 from tests.support.monitoring.first_page import read_card

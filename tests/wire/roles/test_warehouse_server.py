@@ -13,7 +13,7 @@ import pytest
 from bench.ports import free_port
 from primetime.certificates import own_authority
 from primetime.converge.operations import rendered
-from primetime.machines.maintenance.replacement import DUMP_SCRIPT
+from primetime.maintenance.replacement import DUMP_SCRIPT
 from roles.warehouse.settings import Warehouse
 from tests.support.servers.postgres_server import CONNECTIONS, PostgresServer
 from tests.support.servers.postgres_server import programs as installed_programs

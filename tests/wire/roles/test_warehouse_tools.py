@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.storage.polls import in_hbase, in_warehouse
+from primetime.data.storage.polls import in_hbase, in_warehouse
 from tests.support.broadcasts import deliver, votes
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot

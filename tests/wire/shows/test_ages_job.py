@@ -6,7 +6,7 @@ import msgspec
 
 from bench.ports import free_port
 from primetime.core.event import row_key
-from primetime.core.latest_shows import CalendarEntry
+from primetime.core.shows.latest_shows import CalendarEntry
 from primetime.shows import ages_job
 from tests.support.hbase.gateway import GatewayServer
 

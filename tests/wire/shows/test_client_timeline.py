@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from bench.ports import free_port
-from primetime.core.brand import Brand
+from primetime.core.shows.brand import Brand
 from primetime.core.texts import ENGLISH, languages
 from primetime.shows.report.clients import Group, notable
 from primetime.shows.report.page import page
@@ -16,7 +16,7 @@ from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.summary import ReportData, watch
 from primetime.shows.report.time_range import Window
 from primetime.shows.report.timeline import Mark
-from primetime.stage.client_timeline import ClientTimeline
+from primetime.shows.stage.client_timeline import ClientTimeline
 from primetime.workflows.control.snapshot import Curve
 from tests.support.monitoring.felt_evening import BEGINS, EVERY_S, RUNS, WINDOW, history
 from tests.support.servers.prometheus_server import prometheus_server

@@ -10,12 +10,12 @@ import pytest
 
 from primetime.agents.audience.settle import settle
 from primetime.core.errors import UsageError
-from primetime.shows.delete import remove, survey
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables.dead_letters import TABLE, DeadLetter
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables.dead_letters import TABLE, DeadLetter
+from primetime.shows.erasure.delete import remove, survey
 from primetime.topology import parse
 from primetime.topology.shows.declared_shows import Show
-from primetime.workflows.delete_shows import require_old
+from primetime.workflows.data.delete_shows import require_old
 from tests.support.broadcasts import config, deliver, event, votes
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.servers.postgres_server import PostgresServer

@@ -13,23 +13,23 @@ import boto3
 import psycopg
 import pytest
 
-from primetime.archive import shows as archived
-from primetime.archive.places import Folder
 from primetime.cli import _parser
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.guards.refusals import CheckoutBehind
 from primetime.core.paths import home
-from primetime.core.refusals import CheckoutBehind
 from primetime.core.terminal.console import Console
+from primetime.data.archive import shows as archived
+from primetime.data.archive.places import Folder
+from primetime.data.storage.polls import in_redis
+from primetime.data.storage.spool.directory import SegmentId
+from primetime.data.storage.tables import digests, erasures, forgotten
+from primetime.data.storage.tables.dead_letters import DeadLetter
 from primetime.inventory.model import HostAccess, Inventory
 from primetime.inventory.records import guard_record
-from primetime.ledger import dead_letters, reconcile
-from primetime.ledger.warehouse import rebuild
-from primetime.shows import forget_counts, forget_viewer
 from primetime.shows.audience import friends
-from primetime.storage.polls import in_redis
-from primetime.storage.spool.directory import SegmentId
-from primetime.storage.tables import digests, erasures, forgotten
-from primetime.storage.tables.dead_letters import DeadLetter
+from primetime.shows.erasure import forget_counts, forget_viewer
+from primetime.shows.ledger import dead_letters, reconcile
+from primetime.shows.ledger.warehouse import rebuild
 from tests.support.aws.moto_server import REGION
 from tests.support.backups import SOURCE, STORE_TOPOLOGY, Store
 from tests.support.servers.postgres_server import PostgresServer
@@ -74,9 +74,9 @@ class Cluster:
                 for function in stand_ins.keys() & vars(module).keys():
                     patch.setattr(module, function, stand_ins[function])
         patch.setattr(
-            "primetime.storage.hbase.admin.create_table", lambda *words: self.hbase.tables.setdefault(words[2], {})
+            "primetime.data.storage.hbase.admin.create_table", lambda *words: self.hbase.tables.setdefault(words[2], {})
         )
-        patch.setattr("primetime.shows.leftovers.clear", lambda *_: [])
+        patch.setattr("primetime.shows.erasure.leftovers.clear", lambda *_: [])
         patch.setattr(forgotten, "PROPAGATION_S", 0)
         self.printed = []
         patch.setattr(Console, "print", lambda _, text: self.printed.append(text))

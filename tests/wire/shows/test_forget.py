@@ -13,13 +13,13 @@ from primetime.agents.audience.forget import forget
 from primetime.agents.audience.settle import settle
 from primetime.agents.shipper import forgotten_cache
 from primetime.agents.shipper.hbase_sink import HbaseSink
-from primetime.archive.places import Folder
-from primetime.backup import snapshot
-from primetime.backup.vault import Vault
-from primetime.ledger.warehouse import rebuild
-from primetime.shows import forget_viewer
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import forgotten
+from primetime.data.archive.places import Folder
+from primetime.data.backup import snapshot
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import forgotten
+from primetime.shows.erasure import forget_viewer
+from primetime.shows.ledger.warehouse import rebuild
 from tests.support.broadcasts import WEEKS, config, deliver, opened, votes
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.servers.postgres_server import PostgresServer

@@ -8,13 +8,13 @@ from typing import Any
 import psycopg
 import pytest
 
-from primetime.archive.places import Folder
-from primetime.backup import coverage, imported, left_out, manifest, snapshot
-from primetime.backup.erased_cells import without
-from primetime.backup.taking import Options
-from primetime.backup.vault import Vault
-from primetime.shows import forget_viewer, leftovers
-from primetime.shows.forget_counts import find_ballots
+from primetime.data.archive.places import Folder
+from primetime.data.backup import coverage, imported, left_out, manifest, snapshot
+from primetime.data.backup.erased_cells import without
+from primetime.data.backup.taking import Options
+from primetime.data.backup.vault import Vault
+from primetime.shows.erasure import forget_viewer, leftovers
+from primetime.shows.erasure.forget_counts import find_ballots
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, TOPOLOGY, Store, back_up
 from tests.support.broadcasts import deliver, votes

@@ -14,15 +14,15 @@ from bench.ports import free_port
 from primetime.certificates import own_authority, pem
 from primetime.certificates.trust import Trust
 from primetime.core.errors import PrimetimeError
+from primetime.data.storage.hbase import Hbase
 from primetime.inventory import phones
-from primetime.machines.notifications import Alertmanager
-from primetime.rehearsal import destination, probe, worker_pool
-from primetime.rehearsal.ids import new_run
-from primetime.rehearsal.plan import Burst, Plan
+from primetime.maintenance.notifications import Alertmanager
 from primetime.shows.ready import entrance, from_outside, scheduled
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.shows.ready.result import FAILED, PASSED, TITLES, run_checks, skipped
-from primetime.storage.hbase import Hbase
+from primetime.shows.rehearsal import destination, probe, worker_pool
+from primetime.shows.rehearsal.ids import new_run
+from primetime.shows.rehearsal.plan import Burst, Plan
 from primetime.topology import parse
 from tests.support.ready_cluster import DeletingGateway
 from tests.support.rehearsal.whole_path import shipper

@@ -22,10 +22,11 @@ from pyinfra.context import ctx_config, ctx_inventory, ctx_state
 
 from bench.ports import free_port
 from primetime import artifacts
-from primetime.backup import drills
-from primetime.backup.scheduled import SUCCESS
 from primetime.converge.engine.report import Planned
 from primetime.core.errors import PrimetimeError
+from primetime.data.backup import drills
+from primetime.data.backup.scheduled import SUCCESS
+from primetime.data.storage.tables import probe
 from primetime.inventory import backup_keys
 from primetime.inventory.host_data import groups_of
 from primetime.inventory.live import live
@@ -34,12 +35,11 @@ from primetime.shows.ready import entrance, scheduled
 from primetime.shows.ready.gauges import Gauges, Latest, Sample
 from primetime.shows.ready.result import FAILED, NOT_CHECKED, PASSED, TITLES
 from primetime.shows.ready.secrets import check_secrets
-from primetime.storage.tables import probe
 from primetime.topology import load
 from primetime.topology.secrets.keys import new as new_key
-from primetime.workflows import kept_outside
-from primetime.workflows.backup import replace_key
-from primetime.workflows.secrets import set_secret
+from primetime.workflows.credentials.secrets import set_secret
+from primetime.workflows.data import kept_outside
+from primetime.workflows.data.backup import replace_key
 from roles.hbase.settings import HbaseThrift
 from roles.monitoring.ready import monitoring_ready
 from roles.monitoring.settings import Monitoring

@@ -18,22 +18,22 @@ from primetime.cli.forget import read_names
 from primetime.converge.operations import rendered
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO, home
-from primetime.ledger import check, redis_progress, spool_survey
-from primetime.ledger.reconcile import Collectors, reconcile
-from primetime.shows.forget_counts import LiveCounts
+from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.data.storage.polls import in_hbase, in_redis
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables import forgotten
+from primetime.shows.erasure.forget_counts import LiveCounts
+from primetime.shows.ledger import check, redis_progress, spool_survey
+from primetime.shows.ledger.reconcile import Collectors, reconcile
 from primetime.shows.ready import services
 from primetime.shows.ready.result import TITLES, Readiness, run_checks
 from primetime.shows.report import collect
 from primetime.shows.report.page import page, verdict
-from primetime.storage.hbase import HbaseUnavailable
-from primetime.storage.polls import in_hbase, in_redis
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables import forgotten
 from primetime.topology import load
 from primetime.topology.shows import series
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.evening import BALLOT_BYTES
-from primetime.workflows import delete_shows, erasure, forget
+from primetime.workflows.data import delete_shows, erasure, forget
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import SPEC, Operator, ballot
 from tests.support.servers.redis_server import RedisServer

@@ -9,7 +9,7 @@ import selenium_axe_python
 from selenium.webdriver.common.by import By
 
 from primetime.shows.report.timeline import Mark
-from primetime.stage.phone_votes import Audience
+from primetime.shows.stage.phone_votes import Audience
 from primetime.workflows.control.snapshot import AppVersion, Clients, Node
 from tests.support.servers.collector_server import SHOW
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage

@@ -11,8 +11,8 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.shows.audience import questions
 from primetime.shows.audience.rundown import Part
-from primetime.stage import audience_curve
-from primetime.stage.audience_curve import AudienceCurve
+from primetime.shows.stage import audience_curve
+from primetime.shows.stage.audience_curve import AudienceCurve
 from primetime.workflows.control.snapshot import Curve
 from tests.support.broadcasts import deliver, event
 from tests.support.servers.postgres_server import PostgresServer

@@ -14,11 +14,11 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from primetime.core.poll_spec import PollSpec
-from primetime.stage import actions
-from primetime.stage.cost import capacity, price_of
-from primetime.stage.phone_votes import Audience
-from primetime.stage.poller import Billing
-from primetime.stage.room import Room
+from primetime.shows.stage import actions
+from primetime.shows.stage.cost import capacity, price_of
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.poller import Billing
+from primetime.shows.stage.room import Room
 from primetime.topology import load
 from primetime.workflows.control.snapshot import Node, Poll, Proof
 from tests.support.browser import chromium

@@ -19,12 +19,12 @@ from selenium.webdriver.common.by import By
 from primetime.certificates import own_authority
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.shows.vote_results import public_choices
-from primetime.stage import clip
-from primetime.stage.director import Director
-from primetime.stage.phone_votes import CHOICES, Audience
-from primetime.stage.poller import Billing, Poller
-from primetime.stage.server import LOOPBACK, Server, listening
+from primetime.shows.polls.vote_results import public_choices
+from primetime.shows.stage import clip
+from primetime.shows.stage.director import Director
+from primetime.shows.stage.phone_votes import CHOICES, Audience
+from primetime.shows.stage.poller import Billing, Poller
+from primetime.shows.stage.server import LOOPBACK, Server, listening
 from primetime.workflows.control.session_state import StateFile
 from tests.support.microphone import listener
 from tests.support.servers.collector_server import SHOW, collector, new_id

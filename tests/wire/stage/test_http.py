@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.stage import poller
-from primetime.stage.phone_votes import Audience
-from primetime.stage.server import LOOPBACK, listening
+from primetime.shows.stage import poller
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.server import LOOPBACK, listening
 from primetime.workflows.control.snapshot import Poll
 from tests.support.servers.stage import Running, stage
 from tests.support.waiting import TIMEOUT_S, wait_for

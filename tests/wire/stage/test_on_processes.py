@@ -20,8 +20,8 @@ from primetime.core.event import ulid
 from primetime.core.paths import home
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
-from primetime.stage import background
-from primetime.stage.phone_votes import START_MS
+from primetime.shows.stage import background
+from primetime.shows.stage.phone_votes import START_MS
 from primetime.topology import load
 from primetime.workflows.control import page_process
 from tests.conftest import Cli

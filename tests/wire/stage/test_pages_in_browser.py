@@ -16,22 +16,22 @@ from typing import Any
 import pytest
 from selenium.webdriver.common.by import By
 
-from primetime.core.brand import Brand, Colours
 from primetime.core.paths import REPO
 from primetime.core.poll_spec import PollSpec
-from primetime.rehearsal.certificate_page import curve
-from primetime.shows.polls import notary
+from primetime.core.shows.brand import Brand, Colours
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import Poll
+from primetime.shows.polls.exports import notary
+from primetime.shows.polls.vote_results import Result
+from primetime.shows.rehearsal.certificate_page import curve
 from primetime.shows.report.chart import chart
 from primetime.shows.report.page import page
 from primetime.shows.report.prometheus import Series
 from primetime.shows.report.summary import RehearsalSummary, ReportData, size
 from primetime.shows.report.time_range import Window
-from primetime.shows.vote_results import Result
-from primetime.stage.cost import price_of
-from primetime.stage.phone_votes import Audience
-from primetime.stage.room import Room
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import Poll
+from primetime.shows.stage.cost import price_of
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.room import Room
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
 from primetime.workflows.control.snapshot import Curve, LastBurst, Node

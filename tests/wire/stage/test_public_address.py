@@ -12,9 +12,9 @@ import pytest
 from bench.ports import free_port
 from primetime.certificates import public_address
 from primetime.core.errors import PrimetimeError
-from primetime.stage.phone_votes import Audience
-from primetime.stage.server import LOOPBACK, PublicAddress
-from primetime.stage.session import presenter_url
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.server import LOOPBACK, PublicAddress
+from primetime.shows.stage.session import presenter_url
 from tests.support.servers.pebble import Issuer, acme_server
 from tests.support.servers.stage import stage
 from tests.support.waiting import TIMEOUT_S

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 import pytest
 
 from primetime.core.poll_spec import PollSpec
-from primetime.stage.phone_votes import Audience
-from primetime.stage.room import Room
+from primetime.shows.stage.phone_votes import Audience
+from primetime.shows.stage.room import Room
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator
 from tests.support.servers.collector_server import SHOW, collector

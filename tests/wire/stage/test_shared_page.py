@@ -16,7 +16,7 @@ import pytest
 
 from bench.ports import free_port
 from primetime.core.event import ulid
-from primetime.stage.cue_script import now_ms
+from primetime.shows.stage.cue_script import now_ms
 from tests.conftest import Cli
 from tests.support.hosts.live_page import GOAL, ask, by_hand, played
 from tests.support.servers.process_cluster import process_cluster

@@ -12,7 +12,7 @@ import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from primetime.core.brand import Brand, Colours
+from primetime.core.shows.brand import Brand, Colours
 from tests.support.stage_meeting import GOAL, meeting_in
 from tests.support.stage_page import open_, press, sized, text
 from tests.support.waiting import wait_for

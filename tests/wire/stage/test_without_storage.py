@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.stage.phone_votes import Audience
+from primetime.shows.stage.phone_votes import Audience
 from tests.support.browser import ENGINES
 from tests.support.polls import Operator, Shipper
 from tests.support.servers.collector_server import SHOW, collector

@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
-from primetime.archive.places import Folder
-from primetime.backup import snapshot
-from primetime.backup.vault import Vault
 from primetime.core import http_client
 from primetime.core.waiting import wait_for
-from primetime.storage.hbase import Hbase, HbaseUnavailable, admin
-from primetime.storage.hbase.encoding import ConditionalPut
-from primetime.storage.hbase.reading_client import ReadingHbase
-from primetime.storage.hbase.regions import Regions, read_meta_rows
-from primetime.storage.hbase.regionserver_client import DirectHbase
-from primetime.storage.hbase.thrift_gateway import Gateway
-from primetime.storage.protobuf import fields
-from primetime.storage.spool.directory import Spool
-from primetime.storage.tables.ledger import everything
+from primetime.data.archive.places import Folder
+from primetime.data.backup import snapshot
+from primetime.data.backup.vault import Vault
+from primetime.data.storage.hbase import Hbase, HbaseUnavailable, admin
+from primetime.data.storage.hbase.encoding import ConditionalPut
+from primetime.data.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.hbase.regions import Regions, read_meta_rows
+from primetime.data.storage.hbase.regionserver_client import DirectHbase
+from primetime.data.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.protobuf import fields
+from primetime.data.storage.spool.directory import Spool
+from primetime.data.storage.tables.ledger import everything
 from tests.support import backups
 from tests.support.hbase import recorder, recording
 from tests.support.hbase.loopback import HOST, TIMEOUT_S, LoopbackHbase

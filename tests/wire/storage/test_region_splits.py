@@ -11,7 +11,7 @@ from primetime.converge import this_host
 from primetime.core import notices
 from primetime.core.event import SALTS
 from primetime.core.paths import REPO
-from primetime.storage.hbase import Hbase, admin
+from primetime.data.storage.hbase import Hbase, admin
 from roles.hbase import regions, verify
 from roles.hbase.declared_tables import missing_splits, salt_splits
 from roles.hbase.settings import HbaseMaster

@@ -13,9 +13,9 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.machines.maintenance import compaction
-from primetime.machines.maintenance.snapshots import Snapshots
-from primetime.storage.hbase import Hbase, admin
+from primetime.data.storage.hbase import Hbase, admin
+from primetime.maintenance import compaction
+from primetime.maintenance.snapshots import Snapshots
 from tests.support.hbase.loopback import LoopbackHbase
 from tests.support.hbase.tools import PAGE
 from tests.support.waiting import wait_for

@@ -9,19 +9,19 @@ import pytest
 
 from primetime.core.event import digest, qualifier, row_key, row_prefix
 from primetime.core.waiting import wait_for
-from primetime.ledger import check
-from primetime.ledger.shipped import check_shipped
-from primetime.shows.forget_viewer import find_events
-from primetime.shows.polls.completeness import count_and_compare, count_so_far
+from primetime.data.storage.hbase import Hbase, admin
+from primetime.data.storage.hbase.reading_client import ReadingHbase
+from primetime.data.storage.hbase.thrift_gateway import Gateway
+from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls.records import Mark, Poll
+from primetime.data.storage.tables import digests
+from primetime.data.storage.tables.events import viewer_events
+from primetime.data.storage.tables.forgotten import viewer_of
+from primetime.shows.erasure.forget_viewer import find_events
+from primetime.shows.ledger import check
+from primetime.shows.ledger.shipped import check_shipped
+from primetime.shows.polls.count.completeness import count_and_compare, count_so_far
 from primetime.shows.report.stored import StoredShow
-from primetime.storage.hbase import Hbase, admin
-from primetime.storage.hbase.reading_client import ReadingHbase
-from primetime.storage.hbase.thrift_gateway import Gateway
-from primetime.storage.polls import in_hbase
-from primetime.storage.polls.records import Mark, Poll
-from primetime.storage.tables import digests
-from primetime.storage.tables.events import viewer_events
-from primetime.storage.tables.forgotten import viewer_of
 from roles.hbase import snappy
 from tests.support.hbase.evening import Evening, phone_events, scanned_bytes
 from tests.support.hbase.loopback import TIMEOUT_S

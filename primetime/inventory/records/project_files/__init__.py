@@ -28,9 +28,10 @@ from itertools import product
 from pathlib import Path
 
 from primetime.artifacts import jar_pins
-from primetime.core import distributions, project_file, project_modules
+from primetime.core import distributions
 from primetime.core.errors import UsageError
 from primetime.core.paths import PROJECT_FILE, project
+from primetime.core.project_folder import project_file, project_modules
 from primetime.inventory.records.project_files import other_topologies
 from primetime.inventory.records.project_files.listing import Listing, is_inside, is_private
 from primetime.inventory.records.project_files.named_paths import NamedPath, PythonFile, in_template, is_code

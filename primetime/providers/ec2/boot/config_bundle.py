@@ -24,9 +24,9 @@ from primetime import artifacts
 from primetime.artifacts import KINDS, bundle, role_packages
 from primetime.core import distributions
 from primetime.core.files import is_litter
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import PACKAGE, REPO, project
 from primetime.core.paths import cache as cache_folder
-from primetime.core.progress import Progress
 from primetime.inventory.records.project_files import ProjectFiles
 from primetime.providers.ec2.boot.architectures import of_group
 from primetime.providers.ec2.boot.bundle_schedule import without_schedule

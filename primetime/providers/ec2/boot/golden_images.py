@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyExists, InUse

@@ -15,8 +15,8 @@ from typing import Any
 
 from cryptography.exceptions import InvalidSignature
 
-from primetime.core import yaml_text
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.parsing import yaml_text
 from primetime.providers.ec2.boot import bundle_schedule
 from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.topology import Topology, parse

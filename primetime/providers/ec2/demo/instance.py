@@ -18,10 +18,10 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.files import write_text
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import PACKAGE, REPO, project
-from primetime.core.progress import Progress
+from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.ssh import config as ssh_config
-from primetime.core.subprocesses import dies_with_parent
 from primetime.core.waiting import FACTOR_VARIABLE, wait_until
 from primetime.providers.ec2.demo import expiry_timer
 from primetime.providers.ec2.demo.resources import EXPIRES

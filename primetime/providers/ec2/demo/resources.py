@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_until
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, ScheduledAction
 from primetime.drivers.aws.ec2 import ec2_filters

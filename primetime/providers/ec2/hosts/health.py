@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
 from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.query_protocol import untagged

@@ -8,13 +8,13 @@ from datetime import UTC, datetime
 
 from primetime.converge.removal.record import Record
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.errors import InUse
 from primetime.drivers.aws.query_protocol import tags
 from primetime.inventory.model import Inventory
 from primetime.inventory.only_copies import OnlyCopy
-from primetime.machines.maintenance.replacement import list_unkept
+from primetime.maintenance.replacement import list_unkept
 from primetime.providers.ec2.hosts import health, live, outdated_nodes
 from primetime.providers.ec2.resources.apply import Builder
 from primetime.providers.ec2.resources.desired_state import desired_resources

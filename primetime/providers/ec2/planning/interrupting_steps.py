@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from primetime.core.interruptions import Interruption
+from primetime.core.guards.interruptions import Interruption
 from primetime.providers.ec2 import kinds
 from primetime.providers.ec2.hosts import outdated_nodes
 from primetime.providers.ec2.resources.existing import ExistingResource, Key

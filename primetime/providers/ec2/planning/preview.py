@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from primetime.core import inputs
 from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.files import read_json, write_json
-from primetime.core.text_files import decoded
+from primetime.core.parsing import inputs
+from primetime.core.parsing.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.providers.ec2 import kinds, parking
 from primetime.providers.ec2.billing.costs import Costs, estimate

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from primetime.archive.places import bucket_of
+from primetime.data.archive.places import bucket_of
 from primetime.drivers.aws.iam import Account, trust
 from primetime.drivers.aws.tags import FROZEN, KEPT, NAME, NEW, OWNER, SHIPPED
 from primetime.inventory.records import guard_record, member_record

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from primetime.core.errors import PrimetimeError, Problem
+from primetime.core.messages.progress import Progress
 from primetime.core.paths import page
-from primetime.core.progress import Progress
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, PermissionMissing
 from primetime.providers.base import LaunchProof, Quotas

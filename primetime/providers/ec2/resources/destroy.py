@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import pause
 from primetime.drivers.aws.errors import InUse
 from primetime.providers.ec2 import kinds

@@ -11,13 +11,13 @@ from dataclasses import replace
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import attempts
 from primetime.drivers.aws.errors import InUse
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import cluster_record
-from primetime.machines.maintenance import handover, health
-from primetime.machines.maintenance.peers import without_members
+from primetime.maintenance import handover, health
+from primetime.maintenance.peers import without_members
 from primetime.providers.ec2.hosts import live
 from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.resources.step_context import StepContext, retry_until_visible

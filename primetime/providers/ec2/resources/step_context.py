@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from primetime.core.errors import NotAsDeclared
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AwsError, NotFound, TokenSpent

@@ -6,9 +6,9 @@ from collections.abc import Collection
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.core.progress import Progress
+from primetime.core.messages.progress import Progress
 from primetime.inventory.only_copies import OnlyCopy
-from primetime.machines.maintenance import last_lines
+from primetime.maintenance import last_lines
 from primetime.providers.ec2.hosts import live
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource
 from primetime.topology import NodeSpec, Topology

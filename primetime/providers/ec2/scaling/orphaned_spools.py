@@ -1,6 +1,6 @@
 """Spools of terminated instances: list them, explain their state, and take one over by hand.
 
-Guards take spools over automatically (primetime.storage.spool.adoption). `spool adopt` is for when no guard does.
+Guards take spools over automatically (primetime.data.storage.spool.adoption). `spool adopt` is for when no guard does.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from primetime.core import program, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import page
 from primetime.core.waiting import attempts
+from primetime.data.storage.spool.adoption import Adoption
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.tags import KEPT, NAME, OWNER, SHIPPED
 from primetime.providers.ec2.hosts import live
 from primetime.providers.ec2.resources.existing import Aws, is_orphan
-from primetime.storage.spool.adoption import Adoption
 from primetime.topology import Topology
 
 WITHIN_S = 1800.0  # enough for a full spool while the store is busy

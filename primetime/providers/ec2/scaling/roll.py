@@ -16,10 +16,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from primetime.core import objections, program
+from primetime.core import program
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
+from primetime.core.guards import objections
+from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.progress import Progress
 from primetime.core.waiting import pause
 from primetime.drivers.aws.autoscaling import AutoScaleGroup
 from primetime.drivers.aws.ec2 import LaunchTemplate

@@ -1,3 +1,3 @@
 """The name under which the role monitoring installs this module beside showtimes.py."""
 
-from primetime.core.recurrence import *  # noqa: F403
+from primetime.core.shows.recurrence import *  # noqa: F403

@@ -15,7 +15,7 @@ local scanner = require "collector.scanner"
 local token = require "collector.config".tokens ~= "off" and require "collector.token"
 
 local ARRAY = 0x5B
--- The invalid batches of `verify` and `show ready` begin like this (primetime/rehearsal/show_names.py).
+-- The invalid batches of `verify` and `show ready` begin like this (primetime/shows/rehearsal/show_names.py).
 local CHECK = '[{"id":"01ARZ3NDEKTSV4RRFFQ69G5FAV","pos_ms":0'
 local PROBE_END = '"show":"_probe","pos_ms":0}]'
 

@@ -1,6 +1,6 @@
 -- Managed by primetime (roles/collector); edits are lost
 -- Client reports (docs/formats/events.md). A report has one exact form, so it has no room for a viewer's name or an
--- error's text. primetime/storage/spool/client_report.py reads the same form.
+-- error's text. primetime/data/storage/spool/client_report.py reads the same form.
 
 local MAX_BYTES, MAX_VERSION = 200, 32
 local DEVICES = { phone = true, tablet = true, computer = true, tv = true, other = true }

@@ -16,7 +16,7 @@ local key_end, string_end, value = json.key_end, json.string_end, json.value
 ffi.cdef "int memcmp(const void *a, const void *b, size_t n);"
 
 local MAX_EVENTS, MAX_POS_MS, ULID_LENGTH = 100, 86400000, 26
-local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis stores both (primetime/storage/classify.py)
+local MAX_USER, MAX_TYPE = 256, 64 -- bytes between the quotes; Redis stores both (primetime/data/storage/classify.py)
 local QUOTE, COMMA, OBJECT, ARRAY, ZERO, NINE = 0x22, 0x2C, 0x7B, 0x5B, 0x30, 0x39
 local ID, SHOW, POS = 1, 2, 4
 local NAMES = { [ID] = "id", [SHOW] = "show", [POS] = "pos_ms" }
@@ -66,7 +66,7 @@ local function ulid(p, i, length)
     return i + ULID_LENGTH + 2
 end
 
--- The probe of `primetime up` (primetime/storage/tables/probe.py) belongs to no show, so any valid token admits it.
+-- The probe of `primetime up` (primetime/data/storage/tables/probe.py) belongs to no show, so any valid token admits it.
 local PROBE, PROBE_BYTES = '^%[{"id":"[^"]*","show":"_probe","pos_ms":0}%]$', 64
 local function is_probe(p, length)
     return length == PROBE_BYTES and ffi.string(p, length):find(PROBE) ~= nil

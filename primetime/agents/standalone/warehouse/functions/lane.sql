@@ -18,7 +18,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT nullif(split_part(line, E'\t', 3), '')::bool
 CREATE OR REPLACE FUNCTION lane.doubt(verified boolean) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE verified WHEN true THEN 0 WHEN false THEN 2 ELSE 1 END $$;
 
--- The events of some lines, read as primetime/storage/classify.py reads them: what is no event there has a NULL
+-- The events of some lines, read as primetime/data/storage/classify.py reads them: what is no event there has a NULL
 -- here that no row may have. OFFSET 0: without it the planner parses a line once for each of its fields.
 CREATE OR REPLACE FUNCTION lane.parsed(lines text[])
 RETURNS TABLE (show_id text, id text, pos_ms integer, digest bigint, viewer text, type text, data jsonb, line text)

@@ -6,7 +6,7 @@ ALTER TABLE events
     ADD COLUMN received_ms bigint,  -- the first receipt; unverified copies of a verified event do not count
     ADD COLUMN resent_ms bigint[];  -- the later receipts, ascending; NULL without any
 
--- The result of primetime/core/latest_shows.py, for the retention script.
+-- The result of primetime/core/shows/latest_shows.py, for the retention script.
 ALTER TABLE settled
     ADD COLUMN recency integer,     -- 1 for the latest show
     ADD COLUMN is_broadcast boolean;

@@ -1,0 +1,1 @@
+"""Installs Python packages from lock files, and explains failed downloads."""

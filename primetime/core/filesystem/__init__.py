@@ -1,0 +1,1 @@
+"""Locks, flushes and free space of files and folders."""

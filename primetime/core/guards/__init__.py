@@ -1,0 +1,1 @@
+"""Objections, refusals and questions: the parts of the guards that every layer uses."""

@@ -1,0 +1,1 @@
+"""Builds text for operators: hints, progress and masked logs."""

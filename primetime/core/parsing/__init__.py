@@ -1,0 +1,1 @@
+"""Reads users' files, numbers, times, YAML and metrics."""

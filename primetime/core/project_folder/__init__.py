@@ -1,0 +1,1 @@
+"""The files and git checkout of a team's project."""

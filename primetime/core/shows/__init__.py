@@ -1,0 +1,1 @@
+"""Facts of shows that hosts and the control machine share."""

@@ -1,0 +1,1 @@
+"""The data area: formats and clients of the stores, archives and backups."""

@@ -1,1 +1,0 @@
-"""Work on the running hosts of any provider: rolls, patches, replacements, and notifications."""

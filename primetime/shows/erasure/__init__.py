@@ -1,0 +1,1 @@
+"""Deletes shows and viewers from all stores, also by age."""

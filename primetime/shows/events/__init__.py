@@ -1,0 +1,1 @@
+"""Reads the stored events of a show."""

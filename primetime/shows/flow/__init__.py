@@ -1,0 +1,1 @@
+"""Judges from the hosts' metrics whether votes flow."""

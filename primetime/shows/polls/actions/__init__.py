@@ -1,0 +1,1 @@
+"""The work of the command `poll`, which the desk shares."""

@@ -1,0 +1,1 @@
+"""Reads a poll's votes from HBase, and turns them into ballots and a tally."""

@@ -1,0 +1,1 @@
+"""Writes a poll's votes and result for others to read."""

@@ -1,0 +1,1 @@
+"""Manages a cluster's secrets and its TLS certificate."""

@@ -1,0 +1,1 @@
+"""Backs up, restores, archives, queries and erases a cluster's data."""

@@ -1,0 +1,1 @@
+"""Workflows that exist only on EC2."""

@@ -1,0 +1,1 @@
+"""Workflows on running hosts: rolls, patches, logins and logs."""

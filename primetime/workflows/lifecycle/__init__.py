@@ -1,0 +1,1 @@
+"""Plans, creates, converges, verifies and deletes a cluster."""

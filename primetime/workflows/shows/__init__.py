@@ -1,0 +1,1 @@
+"""Plans, rehearses, extends and reports on shows."""
