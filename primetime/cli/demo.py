@@ -51,7 +51,7 @@ def add(parser: argparse.ArgumentParser) -> None:
     for name, (about, listed) in ACTIONS.items():
         action = actions.add_parser(name, help=about, description=f"{about[0].upper()}{about[1:]}.")
         common = len(action._actions)
-        _add_options(action, of_action=True)  # released command lines have any option on either side of the action
+        _add_options(action, of_action=True)  # an option may stand on either side of the action
         for option in action._actions[common:]:
             option.default = argparse.SUPPRESS
             option.help = option.help if option.dest in (*listed, "json") else argparse.SUPPRESS

@@ -9,7 +9,6 @@ import argparse
 import os
 import sys
 from collections.abc import Sequence
-from pathlib import Path
 
 from primetime.core import notices, program
 from primetime.core.errors import PrimetimeError
@@ -44,12 +43,11 @@ def parse(words: Sequence[str]) -> tuple[VagrantCommand, str | None]:
     return command, options.provider
 
 
-def run(console: Console, folder: str, home: str, usable: str, *words: str) -> int:
+def run(console: Console, _folder: str, home: str, usable: str, *words: str) -> int:
     named = os.environ.get(TOPOLOGY_VARIABLE, "demo")
     require_named(TOPOLOGY_VARIABLE, named)
     program.select_topology(named)
     topology, (command, provider) = load(named), parse(words)
-    vagrant.adopt(topology, Path(folder), home)
     default = os.environ.get("VAGRANT_DEFAULT_PROVIDER") or topology.provider.partition(":")[2] or usable
     topology = vagrant.with_provider(topology, provider, default)
     if not topology.provider.endswith(":lxc"):

@@ -250,27 +250,17 @@ def note_version(dest: str) -> Generator[StringCommand]:
         host.noop(f"{dest} contains {on_host}")
         return
     if host.connector_cls is not NamedLocalConnector:  # a new instance that converges itself may have an old image
-        _require_upgrade_stop(dest, on_host)
+        _require_upgrade_stop(on_host)
     yield StringCommand(f"mkdir -p {Path(dest).parent} && echo {version.VERSION} >{dest}")
 
 
-def _require_upgrade_stop(file: str, on_host: str) -> None:
+def _require_upgrade_stop(on_host: str) -> None:
     if on_host:
         upgrade_stop.require_passed(host.name, on_host)
     elif host.get_fact(Command, command=f"ls {_FIRST_UNIT} 2>/dev/null || true"):
         upgrade_stop.require_passed(host.name, "0.1 or 0.2")  # these have written no version
     if on_host == upgrade_stop.VERSION:  # the first file that a converge writes, so it only proves a beginning
-        upgrade_stop.require_finished(this_host.declared_topology(), host.name, _was_overwritten(file))
-
-
-def _was_overwritten(file: str) -> bool:
-    """Whether a file has changed since its creation. False if its file system keeps no time of creation."""
-    output = str(host.get_fact(Command, command=f"stat -c '%W %Y' {file} 2>/dev/null || true"))
-    times = re.fullmatch(r"([1-9]\d*) (\d+)", output.strip())
-    if not times:
-        return False
-    created_s, changed_s = map(int, times.groups())
-    return changed_s > created_s + 1
+        upgrade_stop.require_finished(this_host.declared_topology(), host.name)
 
 
 def rendered(template: str, **values: object) -> Value:

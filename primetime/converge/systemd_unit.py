@@ -46,7 +46,6 @@ def keep(
     new: str = "unit",
     reads: str | Sequence[str] = "",
     _serial: bool = False,
-    _names: Mapping[str, str] | None = None,
     **values: Any,
 ) -> Callable[[], bool]:
     """Keep `service` running, with a unit from `src=template(path, ...)`.
@@ -55,16 +54,16 @@ def keep(
 
     Operation names include `called`, for example "the guard". The service restarts after any of `changes`, or if
     `reads` (files or folders) is newer than the process; `new` names the reason in "Restart the guard on its new unit".
-    `_serial` restarts one host at a time. `_names` renames the operations `write` and `reload`.
+    `_serial` restarts one host at a time.
 
     If it does not start after a change, it gets the earlier unit and files of `changes` back, and the converge fails.
 
     Returns a condition for `_if`: whether this converge has started or restarted the service.
     """
-    names = {"write": f"Write the unit of {called}", "reload": f"Read the changed unit of {called}", **(_names or {})}
     order: dict[str, Any] = {"_serial": True} if _serial else {}  # False would override the deploy's own argument
-    unit = files.template(name=names["write"], dest=f"{UNITS}/{service}.service", mode="644", **_arguments(src, values))
-    systemd.daemon_reload(name=names["reload"], _if=reload_due(service, unit))
+    dest = f"{UNITS}/{service}.service"
+    unit = files.template(name=f"Write the unit of {called}", dest=dest, mode="644", **_arguments(src, values))
+    systemd.daemon_reload(name=f"Read the changed unit of {called}", _if=reload_due(service, unit))
     watched = watch(service)
     watched.keep_before(*changes, unit)
     is_due = restart_due(service, *changes, unit, reads=reads)

@@ -51,7 +51,7 @@ class TopologyDriver(NodeDriver):
         return (key.decode() if isinstance(key, bytes) else key).strip()
 
     def _warn_of_unused(self, reason: str, **arguments: object) -> None:
-        """Warn of each argument of create_node that has a value. Released programs pass them, so it is no error."""
+        """Warn of each argument of create_node that has a value. libcloud's programs pass them to every driver."""
         names = ", ".join(name for name, value in arguments.items() if value)
         if names:
             logging.getLogger("primetime").warning("create_node of %s does not apply %s: %s", self.type, names, reason)

@@ -13,14 +13,8 @@ from primetime.rolespec.endpoints import Endpoint
 from primetime.rolespec.log_files import require_valid
 from primetime.rolespec.secret import Secret
 
-# Alias → name. A role may declare either one.
-_ALIASES = {
-    "keeps": "data_dirs",
-    "least_mb": "min_memory_mb",
-    "most": "max_hosts",
-    "several_need": "needs_if_several",
-    "works_with": "min_hosts",
-}
+# A setting with one of these names would look like the declaration, without having its effect.
+_NEVER_SETTINGS = ("data_dirs", "min_memory_mb", "max_hosts", "needs_if_several", "min_hosts")
 _NO_FIELD = "remove its annotation to declare it, or give the setting another name"
 
 
@@ -64,12 +58,6 @@ class RoleSettings:
     validate_secrets: ClassVar[Mapping[str, str]] = {}  # example values of secrets that are not generated
     stays_after_removal: ClassVar[tuple[str, ...]] = ()  # patterns of files that `validate` accepts after its removal
 
-    keeps: ClassVar[tuple[str, ...]] = ()  # alias of `data_dirs`
-    least_mb: ClassVar[int] = 0  # alias of `min_memory_mb`
-    most: ClassVar[int] = 0  # alias of `max_hosts`
-    several_need: ClassVar[str] = ""  # alias of `needs_if_several`
-    works_with: ClassVar[int] = 1  # alias of `min_hosts`
-
     __dataclass_fields__: ClassVar[dict[str, Field[Any]]]
 
     def exposes(self) -> list[Endpoint]:
@@ -89,11 +77,11 @@ class RoleSettings:
         super().__init_subclass__(**more)
         for name, value in list(vars(cls).items()):  # Python 3.14 adds an entry when annotations are read
             is_field = _is_annotated(cls, name)
-            if is_field and name in _ALIASES.values():
+            if is_field and name in _NEVER_SETTINGS:
                 raise TypeError(Problem(f"{cls.__name__}.{name} is both a setting and a declaration", _NO_FIELD))
             is_constant = not (is_field or name.startswith("_") or name.isupper() or callable(value))
             if is_constant and not isinstance(value, property | classmethod | staticmethod) and name not in _DECLARED:
-                names = sorted(_DECLARED - _ALIASES.keys())
+                names = sorted(_DECLARED)
                 hint = suggestion(name, names) or f"choose from {', '.join(names)}"
                 raise TypeError(Problem(f"{cls.__module__}.{cls.__name__} declares {name}, which is unknown", hint))
         if (
@@ -102,27 +90,6 @@ class RoleSettings:
             and not hasattr(vars(cls)["log_files"], "__get__")
         ):
             require_valid(cls.log_files, f"log_files of {cls.__name__}")
-        _link_aliases(cls)
-
-
-def _link_aliases(cls: type) -> None:
-    """Give both names of a declaration the value of the one that `cls` or its nearest base sets."""
-    for old, new in _ALIASES.items():
-        names = [name for name in (new, old) if not _is_annotated(cls, name)]  # a field is a setting of the role
-        values = _nearest_values(cls, names)
-        if values[0] != values[-1]:
-            raise TypeError(f"{cls.__module__}.{cls.__name__} declares both {new} and its alias {old}: remove {old}")
-        for name in names:
-            setattr(cls, name, values[0])
-
-
-def _nearest_values(cls: type, names: list[str]) -> list[object]:
-    """The values in the first class, from `cls` to its bases, that sets any of these names; or else [None]."""
-    for base in cls.__mro__:
-        values = [vars(base)[name] for name in names if name in vars(base)]
-        if values:
-            return values
-    return [None]
 
 
 def _is_annotated(cls: type, name: str) -> bool:

@@ -135,7 +135,6 @@ def _activate(settings: Collector, for_restart: list[OperationMeta], for_reload:
         new="configuration",
         reads=(f"{CONF}/nginx.conf", f"{CONF}/lua", f"{TLS}/{certificate.TICKET_KEY}"),
         _serial=True,  # the others take its phones
-        _names={"write": "Write the collector's unit", "reload": "Read the collector's changed unit"},
         collector=settings,
         address=this_host.address(),
         config=f"{CONF}/nginx.conf",

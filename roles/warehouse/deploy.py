@@ -76,7 +76,6 @@ def warehouse() -> None:
         ),
         new="configuration",
         reads=[f"{SERVER}/certificate.pem", f"{SERVER}/start", *server_files.unread_config()],
-        _names={"write": "Write the warehouse's unit", "reload": "Read the warehouse's changed unit"},
     )
     server_files.reload(written, settings.port)
     systemd.service(  # a start or restart includes this. Nothing is put back, because a migration has no way back

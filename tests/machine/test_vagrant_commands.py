@@ -9,12 +9,11 @@ import pytest
 from primetime.core.paths import cache
 from primetime.providers.doctor import prerequisites
 from tests.support import installed
-from tests.support.checkouts import checkout
+from tests.support.checkouts import RELEASES, checkout
 from tests.support.hosts.vagrant_cli import VagrantCli, gone
 
 pytestmark = pytest.mark.release
 
-RELEASE = "ac9be9c3"  # 0.8.0, the last one with two state folders
 NAME = f"test-vagrant-own-{os.getpid()}"
 TOPOLOGY = f"""name: {NAME}
 provider: vagrant:lxc
@@ -45,15 +44,8 @@ def cli(tmp_path, monkeypatch):
         yield made
 
 
-@pytest.mark.parametrize("tool", ["primetime", "vagrant"])
-def test_both_tools_find_a_released_cluster(cli, tmp_path, tool):
-    old = VagrantCli(cli.topology, checkout(tmp_path / "old", RELEASE))
-    if tool == "vagrant":  # it has also created the optional machine, and then failed
-        assert "not declared: extra-1" in old.shell(f"cd vagrant; VAGRANT_HOME={cache()}/vagrant vagrant up", 1)
-        assert cli.states() == {"one-1": "running", "extra-1": "running"}
-        cli.vagrant("destroy -f extra-1")
-    else:
-        old.run("up")
+def test_both_tools_find_a_released_cluster(cli, tmp_path):
+    VagrantCli(cli.topology, checkout(tmp_path / "old", RELEASES["0.12.0"])).run("up")
     assert cli.on("one-1", "touch", "/root/data") == 0
     assert cli.states() == {"one-1": "running"}
     cli.vagrant("reload")
@@ -94,13 +86,10 @@ def test_the_hosts_of_nspawn_are_left_alone(cli):
     assert cli.on("one-1", "true") == 0
 
 
-@pytest.mark.parametrize("pretence", ["Vagrant::Util::Platform.windows?() = OURS", "Process.uid() = OURS ? 1000 : 0"])
-def test_vagrant_works_alone_on_windows_and_beside_a_user_s_released_vm(cli, tmp_path, monkeypatch, pretence):
-    """Only our Vagrantfile sees another system or user."""
-    receiver, _, method = pretence.replace("OURS", 'caller.first.include?("vagrant/Vagrantfile")').partition(".")
-    (tmp_path / "Vagrantfile").write_text(f"def ({receiver}).{method}")
-    (machine := tmp_path / "state/machines/one-1/virtualbox").mkdir(parents=True)
-    (machine / "creator_uid").write_text("1000")
+def test_vagrant_works_alone_on_windows(cli, tmp_path, monkeypatch):
+    """Only our Vagrantfile sees another system."""
+    pretence = 'def (Vagrant::Util::Platform).windows?() = caller.first.include?("vagrant/Vagrantfile")'
+    (tmp_path / "Vagrantfile").write_text(pretence)
     monkeypatch.setenv("VAGRANT_HOME", str(tmp_path))
     monkeypatch.setenv("VAGRANT_DOTFILE_PATH", str(tmp_path / "state"))
     cli.topology.write_text(f"{TOPOLOGY}protect_data: true\n")

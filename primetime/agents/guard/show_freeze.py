@@ -94,7 +94,7 @@ class Quiet:
         return action
 
     def _frozen_at(self, group: AutoScaleGroup) -> int:
-        """Return the start of a freeze by hand, or 0. Versions before 0.8.0 do not record it."""
+        """Return the start of a freeze by hand, or 0."""
         if not is_held(group.tags):
             self._unfrozen_s = time.time()
             return 0

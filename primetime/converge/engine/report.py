@@ -36,14 +36,6 @@ def refusal(reasons: Sequence[HostRefusal]) -> str:
     return "\n".join(["this change cannot be applied, and nothing was touched:", *map(str, reasons)])
 
 
-class TitledChange(NamedTuple):
-    """A Change in the released form."""
-
-    host: str
-    operation: str
-    deploy: str
-
-
 class Change(NamedTuple):
     """An operation that has changed a host, or would. `deploy` is the title of its outermost deploy.
 
@@ -183,11 +175,6 @@ class ConvergeReport:
     ran_before: tuple[tuple[str, str], ...] = ()
     unproved: tuple[tuple[str, str], ...] = ()
     open_access: tuple[Mapping[str, Any], ...] = ()
-
-    @property
-    def changes_with_deploys(self) -> tuple[TitledChange, ...]:
-        """The `changes` as (host, operation, deploy), with the title of the outermost deploy."""
-        return tuple(TitledChange(each.host, each.operation, each.deploy) for each in self.changes_with_roles)
 
     @property
     def errors(self) -> list[Failure]:

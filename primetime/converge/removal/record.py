@@ -132,7 +132,7 @@ def contains_any(folder: str, paths: Iterable[str]) -> bool:
 
 
 def _infer_record(units: list[str], groups: Collection[str], settings: Mapping[str, Any]) -> Record:
-    """Infer the record that an earlier version did not write. A unit belongs to the longest matching service name."""
+    """Infer a record that is lost or damaged. A unit belongs to the longest matching service name."""
     group_of = {service: group for group, cls in settings_classes().items() for service in cls.services}
     roles: dict[str, Resources] = {}
     for unit in units:

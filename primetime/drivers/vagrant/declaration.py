@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
-from primetime.drivers.nspawn.state import DEFAULT_WEIGHT, Network
+from primetime.drivers.nspawn.state import Network
 
 
 class Size(NamedTuple):
@@ -41,17 +41,6 @@ class Declaration:
     @classmethod
     def from_json(cls, data: Mapping[str, Any]) -> Declaration:
         return cls(data["image"], {name: Machine(**each) for name, each in data["machines"].items()}, data["project"])
-
-    @classmethod
-    def from_released_copy(cls, topology: Mapping[str, Any], addresses: Mapping[str, str]) -> Declaration:
-        """Read the copy of a topology that releases up to 0.8.0 kept, as they did: with its optional groups."""
-        machines = {}
-        for prefix, group in topology["groups"].items():
-            size = Size(group["memory_mb"], group.get("cpus"), group.get("cpu_weight", DEFAULT_WEIGHT))
-            for number, address in enumerate(group.get("addresses") or [None] * group["count"], 1):
-                name = f"{prefix}-{number}"
-                machines[name] = Machine(*size, group["roles"], addresses.get(name, address))
-        return cls(topology.get("image", ""), machines)
 
     def placed(self, network: Network, cidr: IPv4Network, existing: Mapping[str, Machine]) -> Declaration:
         """Give each machine an address. Existing ones keep theirs, and stay even if they are no longer declared."""

@@ -5,26 +5,23 @@
                               machines.json   the machines, as they were last declared (declaration.py)
                               sizes.json      machines that still have an earlier size (sizes.py)
                               vagrant/        vagrant's own folder (VAGRANT_DOTFILE_PATH)
-
-Releases up to 0.8.0 wrote topology.yml and vagrant/primetime.json in place of machines.json, and the record may name
-another folder for vagrant.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from datetime import datetime
-from ipaddress import IPv4Address, IPv4Network
+from ipaddress import IPv4Network
 from pathlib import Path
 
+from primetime.core.errors import PrimetimeError
 from primetime.core.files import read_json, write_json
-from primetime.core.parsing import yaml_text
 from primetime.core.paths import REPO, cache
-from primetime.drivers.nspawn import commands, state
+from primetime.drivers.nspawn import commands
 from primetime.drivers.nspawn.state import Network, modified_at
-from primetime.drivers.vagrant import NETWORK, PROVIDERS, containers
+from primetime.drivers.vagrant import NETWORK
 from primetime.drivers.vagrant.declaration import Declaration
 
 # The machines as JSON. Without it, the Vagrantfile passes the command to primetime.
@@ -55,8 +52,6 @@ class Project:
         """Vagrant's environment, with the recorded machines by default. `cidr` is for a network that is missing."""
         network = self.network
         declared = self.resolve(wanted, cidr) if wanted else self.declaration()
-        foreign = self._all_ids().keys() - self.ids().keys()
-        own = {name: machine for name, machine in declared.machines.items() if name not in foreign}
         facts = {"name": self.name, "network": cidr or self._cidr, "key": network.key, "bridge": network.bridge}
         ours = {
             "VAGRANT_CWD": str(VAGRANTFILE),
@@ -64,7 +59,7 @@ class Project:
             "VAGRANT_DEFAULT_PROVIDER": self.provider,
             "VAGRANT_CHECKPOINT_DISABLE": "1",
             "PRIMETIME_CACHE": str(cache()),
-            MACHINES: json.dumps(asdict(replace(declared, machines=own)) | facts, default=str),
+            MACHINES: json.dumps(asdict(declared) | facts, default=str),
         }
         inherited = {key: value for key, value in commands.environment().items() if key != "VAGRANT_VAGRANTFILE"}
         return {**inherited, **ours, **({"VAGRANT_HOME": self.home} if self.home else {})}
@@ -77,15 +72,12 @@ class Project:
         """The recorded machines, with their addresses."""
         if data := read_json(self.network.folder / "machines.json"):
             return Declaration.from_json(data)
-        if not (copy := self.network.folder / "topology.yml").exists():
-            return Declaration()
-        addresses = {name: at for name, at in self.released_addresses().items() if IPv4Address(at) in self._cidr}
-        declared = Declaration.from_released_copy(yaml_text.load(copy.read_text("utf-8")), addresses)
-        return declared.placed(self.network, self._cidr, {})
-
-    def released_addresses(self) -> dict[str, str]:
-        """Machine → address, of the last topology that a release up to 0.8.0 has used in vagrant's folder."""
-        return dict(read_json(Path(self.dotfile) / "primetime.json") or {})
+        if (self.network.folder / "topology.yml").exists():
+            raise PrimetimeError(
+                f"the machines of {self.name} were last changed by primetime 0.8.0 or older",
+                hint="run `up` or `down` with primetime 0.12.0 first",
+            )
+        return Declaration()
 
     def resolve(self, wanted: Declaration, cidr: IPv4Network | None = None) -> Declaration:
         """The wanted machines and the other existing ones, with their addresses."""
@@ -98,19 +90,11 @@ class Project:
         write_json(_record(self.name), asdict(self))
 
     def ids(self) -> dict[str, str]:
-        """Machine → the provider's id, as recorded by vagrant, including machines that no longer exist.
-
-        Up to 0.8.0, several topologies could share vagrant's folder. The others' machines are left out.
-        """
+        """Machine → the provider's id, as recorded by vagrant, including machines that no longer exist."""
         known = self.declaration().machines
-        prefix = f"{containers.PREFIX}{self.name}_" if self.provider == "lxc" else ""
-        declared = {name: machine_id for name, machine_id in self._all_ids().items() if name in known}
-        return {name: machine_id for name, machine_id in declared.items() if machine_id.startswith(prefix)}
-
-    def _all_ids(self) -> dict[str, str]:
         files = sorted(Path(self.dotfile).glob(f"machines/*/{self.provider}/id"))
         ids = {file.parent.parent.name: file.read_text().strip() for file in files}
-        return {name: machine_id for name, machine_id in ids.items() if machine_id}
+        return {name: machine_id for name, machine_id in ids.items() if machine_id and name in known}
 
     def folder_of(self, machine: str) -> Path:
         """Vagrant empties this folder when the machine is destroyed."""
@@ -143,14 +127,6 @@ def recorded(name: str) -> Project | None:
     """The recorded project of a topology, or None."""
     record = read_json(_record(name))
     return Project(**record) if record else None
-
-
-def unrecorded(name: str, folder: Path, home: str) -> Project | None:
-    """A project for the VMs in a folder of vagrant that no topology has recorded, or None."""
-    if any(made and Path(made.dotfile) == folder for made in map(recorded, state.recorded())):
-        return None
-    candidates = (Project(name, provider, str(folder), home) for provider in PROVIDERS if provider != "lxc")
-    return next((each for each in candidates if each._all_ids()), None)
 
 
 def _folders(name: str, provider: str) -> tuple[str, str]:

@@ -9,8 +9,8 @@ from primetime.core.errors import PrimetimeError
 from primetime.inventory.records import converge_record
 from primetime.topology import NodeSpec, Topology
 
-VERSION = "0.11.0"
-REVISION = "b67d5e06"
+VERSION = "0.12.0"
+REVISION = "8526dde9"
 _HINT = f"converge it with {VERSION} first, which is revision {REVISION}"
 
 
@@ -30,18 +30,13 @@ def require_passed_in_record(topology: Topology, names: Iterable[str]) -> None:
         require_passed(name, recorded[name])
 
 
-def require_finished(topology: Topology, name: str, had_older: bool) -> None:
-    """Raise PrimetimeError unless the stop's converge, which has begun on a host, has also ended there.
-
-    Releases before 0.10.0 have recorded nothing, so a host that `had_older` needs an entry.
-    """
+def require_finished(topology: Topology, name: str) -> None:
+    """Raise PrimetimeError unless the stop's converge, which has begun on a host, has also ended there."""
     recorded = _recorded_versions(topology)
     group = topology.group_of(NodeSpec(name, (), 0))  # a scaling group has one entry for its members
     finished_by = recorded.get(name) or recorded.get(group)
     if finished_by:
         require_passed(name, finished_by)
-    elif had_older:
-        raise PrimetimeError(f"{name} has no record of a finished converge by primetime {VERSION}", hint=_HINT)
 
 
 def _recorded_versions(topology: Topology) -> dict[str, str]:

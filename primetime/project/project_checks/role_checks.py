@@ -59,7 +59,7 @@ def warnings() -> Iterator[str]:
 
 def _missing_commas(cls: type[RoleSettings]) -> Iterator[str]:
     """`("nginx")` is a string, whose letters would be taken for names."""
-    tuples = [name for name, default in vars(RoleSettings).items() if default == () and name != "keeps"]  # an alias
+    tuples = [name for name, default in vars(RoleSettings).items() if default == ()]
     settings = {field.name for field in fields(cls)}
     declared = {name: getattr(cls, name) for name in tuples if name not in settings}
     if isinstance(cls.packages_on, dict):

@@ -116,7 +116,7 @@ def _is_live(marks: Mapping[str, str], now: float) -> bool:
 def _locked_message(marks: Mapping[str, str], topology: str, command: str) -> PrimetimeError:
     until = time.strftime("%H:%M:%S UTC", time.gmtime(float(marks[UNTIL])))
     holding, host, pid = (marks.get(f"primetime:{name}", "") for name in ("command", "host", "pid"))
-    since_s = float(marks.get(SINCE, float(marks[UNTIL]) - LASTS_S))  # earlier versions note only their last renewal
+    since_s = float(marks[SINCE])
     who = identity.lock_holder(holding, pid, since_s, marks.get(BY, host))
     hint = f"run it again when that has finished ({until} at the latest)"
     return Locked(f"{command} cannot start: {who} is running on {topology}", hint=hint)

@@ -85,6 +85,12 @@ def _validate_choices(source: Source, choices: Any, name: str, *keys: str) -> It
     if not 2 <= len(choices) <= MAX_CHOICES:
         yield Problem(f"{source.at(*path)}: poll {quoted(name)} has {plural(len(choices), 'choice')}", hint)
         return
+    problems = list(_validate_texts(source, choices, *path))
+    yield from problems or _validate_meanings(source, choices, *path)
+
+
+def _validate_texts(source: Source, choices: Any, *path: str) -> Iterator[Problem]:
+    name = path[1]
     for step, choice, label in _entries(source, choices, *path):
         if not is_line(choice, MAX_LETTERS) or "\n" in choice:
             given = choices[step] if isinstance(step, int) else step
@@ -101,19 +107,19 @@ def _describe(value: Any, most: int) -> str:
     return f"has {length} characters" if length > most else f"is {kind(value)}"
 
 
-def _warn_of_choices(source: Source, choices: Any, *path: str) -> None:
-    """No refusal, since 0.11.0 accepts these choices."""
+def _validate_meanings(source: Source, choices: Any, *path: str) -> Iterator[Problem]:
+    """Choices that a viewer cannot tell apart, or that a spreadsheet would run."""
     labels = set()
     for step, choice, label in _entries(source, choices, *path):
-        warning = f"warning: {source.at(*path, step)}: poll {quoted(path[1])}"
+        poll = f"{source.at(*path, step)}: poll {quoted(path[1])}"
         displayed = " ".join(unicodedata.normalize("NFC", label).split())
         if displayed in labels:
-            notices.send(f"{warning} has {quoted(displayed)} twice: give each choice a label of its own")
+            yield Problem(f"{poll} has {quoted(displayed)} twice", "give each choice a label of its own")
         labels.add(displayed)
         if _FORMULA.match(choice):
-            notices.send(
-                f"{warning} has the choice {quoted(choice)}, which a spreadsheet reads as a formula in ballots.csv: "
-                "make it the label of a plain key, as in choices: {a: LABEL}"
+            yield Problem(
+                f"{poll} has the choice {quoted(choice)}, which a spreadsheet reads as a formula in ballots.csv",
+                "make it the label of a plain key, as in choices: {a: LABEL}",
             )
 
 
@@ -134,7 +140,6 @@ def read_specs(source: Source) -> Mapping[str, PollSpec]:
     specs = {}
     for name, poll in (source.data.get("polls") or {}).items():
         choices, *keys = (poll["choices"], "choices") if isinstance(poll, dict) else (poll,)
-        _warn_of_choices(source, choices, "polls", name, *keys)
         specs[name] = PollSpec(
             {choice: label.strip() for _, choice, label in _entries(source, choices, "polls", name, *keys)},
             source.text_at("polls", name, "question").strip(),

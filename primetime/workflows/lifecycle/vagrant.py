@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
-from pathlib import Path
 from typing import cast
 
 from primetime.core.errors import UsageError
@@ -22,7 +21,7 @@ from primetime.inventory.records import guard_record
 from primetime.providers.base import DownOptions, provider_for
 from primetime.providers.local import hosts, ownership
 from primetime.providers.local.locator import record_addresses
-from primetime.providers.vagrant.driver import VagrantTopologyDriver, declaration_in, declaration_of
+from primetime.providers.vagrant.driver import VagrantTopologyDriver, declaration_of
 from primetime.topology import Topology
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.commands import VAGRANT_POLICIES
@@ -56,18 +55,6 @@ def with_provider(topology: Topology, given: str | None, default: str) -> Topolo
             hint=f"see {topology.command('status')}, or set PRIMETIME_TOPOLOGY to another topology",
         )
     return choose(topology, f"vagrant:{given}" if given else existing or f"vagrant:{default}")
-
-
-def adopt(topology: Topology, folder: Path, home: str) -> None:
-    """Record the machines in the caller's own folder. Releases up to 0.8.0 recorded VMs only once all of them ran."""
-    if remembered(topology.name) or not (found := project.unrecorded(topology.name, folder, home)):
-        return
-    declared, addresses = declaration_in(Path(topology.file)), found.released_addresses()
-    if addresses.keys() == declared.machines.keys():
-        topology = with_provider(topology, found.provider, "")
-        _driver(topology).ex_create_network()
-        machines = {name: replace(machine, address=addresses[name]) for name, machine in declared.machines.items()}
-        found.remember(replace(declared, machines=machines))
 
 
 def run(topology: Topology, command: VagrantCommand, reporter: Reporter) -> tuple[int, list[str]]:

@@ -1,6 +1,5 @@
 """Command lines of Vagrant, and the refusals that come before Vagrant runs."""
 
-import json
 import shlex
 
 import pytest
@@ -10,7 +9,7 @@ from primetime.core.errors import UsageError
 from primetime.core.guards.refusals import DataProtected
 from primetime.core.messages.progress import SILENT
 from primetime.drivers.nspawn import state
-from primetime.drivers.vagrant import commands, containers, project
+from primetime.drivers.vagrant import commands, containers
 from primetime.inventory import providers
 from primetime.inventory.providers import driver_for
 from primetime.topology import load
@@ -79,13 +78,3 @@ def test_the_hosts_of_other_providers_are_refused(topology):
     for other, provider in ((topology, "nspawn"), (load("production"), "ec2")):
         with pytest.raises(UsageError, match=f"uses the provider {provider}"):
             vagrant.with_provider(other, "lxc", "lxc")
-
-
-def test_vms_that_a_release_has_not_recorded_are_adopted(topology, tmp_path):
-    addresses = {"one-1": "192.168.56.20", "extra-1": "192.168.56.21"}
-    (folder := tmp_path / "machines/one-1/virtualbox").mkdir(parents=True)
-    (folder / "id").write_text("an-id")
-    (tmp_path / "primetime.json").write_text(json.dumps(addresses))
-    vagrant.adopt(topology, tmp_path, "")
-    made = project.recorded(topology.name)
-    assert (made.provider, made.ids(), made.addresses()) == ("virtualbox", {"one-1": "an-id"}, addresses)

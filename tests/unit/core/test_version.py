@@ -50,19 +50,15 @@ def test_versions_are_ordered_by_their_numbers(own, other, is_newer, monkeypatch
     assert version.is_newer(other) == is_newer
 
 
-def note_version_on_host_of(
-    noted, monkeypatch, recorded=None, unit="", connector=None, times="500 500", name="redis-1"
-):
+def note_version_on_host_of(noted, monkeypatch, recorded=None, unit="", connector=None, name="redis-1"):
     def get_fact(_, command):
-        if command.startswith("stat"):
-            return times
         return noted if "version" in command else unit
 
     host = SimpleNamespace(name=name, get_fact=get_fact, noop=lambda _: None, connector_cls=connector)
-    record = {"redis-2": {"version primetime": "0.10.0"}, "collector": {"version primetime": "0.11.0"}}
+    record = {"redis-2": {"version primetime": "0.11.0"}, "collector": {"version primetime": "0.12.0"}}
     if recorded:
         record["redis-1"] = {"version primetime": recorded}
-    monkeypatch.setattr(version, "VERSION", "0.12.0")
+    monkeypatch.setattr(version, "VERSION", "0.13.0")
     monkeypatch.setattr(operations, "host", host)
     monkeypatch.setattr(operations.this_host, "declared_topology", lambda: load("production"))
     monkeypatch.setattr(converge_record, "read", lambda _: record)
@@ -73,41 +69,38 @@ def note_version_on_host_of(
     ("noted", "more"),
     [
         pytest.param("", {}, id="new"),
-        pytest.param("", {"recorded": "0.10.0"}, id="replaced by a new one"),
-        pytest.param("0.11.0", {"recorded": "0.11.0"}, id="at the stop"),
-        pytest.param("0.11.0", {"recorded": "0.11.0", "times": "500 900"}, id="upgraded to the stop"),
-        pytest.param("0.11.0", {"name": "collector-i-0abc", "times": "500 900"}, id="upgraded member of a group"),
-        pytest.param("0.11.0", {}, id="created by the stop, without a record"),
-        pytest.param("0.11.0", {"times": "0 900"}, id="no time of creation"),
+        pytest.param("", {"recorded": "0.11.0"}, id="replaced by a new one"),
+        pytest.param("0.12.0", {"recorded": "0.12.0"}, id="at the stop"),
+        pytest.param("0.12.0", {"name": "collector-i-0abc"}, id="upgraded member of a group"),
+        pytest.param("0.12.0", {}, id="created by the stop, without a record"),
         pytest.param("0.9.0", {"connector": operations.NamedLocalConnector}, id="new instance from an old image"),
     ],
 )
 def test_a_host_gets_this_version(noted, more, monkeypatch):
     [command] = note_version_on_host_of(noted, monkeypatch, **more)
-    assert "echo 0.12.0 >" in command
+    assert "echo 0.13.0 >" in command
 
 
 @pytest.mark.parametrize(
     ("noted", "more"),
     [
         pytest.param("0.9.0", {}, id="without a record"),
-        pytest.param("0.10.0", {"recorded": "0.11.0"}, id="down during the converge with the stop"),
-        pytest.param("0.11.0", {"recorded": "0.10.0"}, id="that converge was interrupted"),
-        pytest.param("0.11.0", {"times": "500 900"}, id="that converge was interrupted, and nothing is recorded"),
+        pytest.param("0.11.0", {"recorded": "0.12.0"}, id="down during the converge with the stop"),
+        pytest.param("0.12.0", {"recorded": "0.11.0"}, id="that converge was interrupted"),
         pytest.param("", {"unit": "primetime-firewall.service"}, id="from before the version file"),
     ],
 )
 def test_a_host_before_the_upgrade_stop_is_refused(noted, more, monkeypatch):
-    with pytest.raises(PrimetimeError, match=f"redis-1 .* by primetime .*revision {RELEASES['0.11.0']}"):
+    with pytest.raises(PrimetimeError, match=f"redis-1 .* by primetime .*revision {RELEASES['0.12.0']}"):
         note_version_on_host_of(noted, monkeypatch, **more)
 
 
 def test_up_on_ec2_refuses_a_recorded_host_before_the_stop_before_it_asks_aws(monkeypatch):
     topology = load("production")
     name = topology.nodes[0].name
-    monkeypatch.setattr(converge_record, "read", lambda _: {name: {"version primetime": "0.10.0"}})
+    monkeypatch.setattr(converge_record, "read", lambda _: {name: {"version primetime": "0.11.0"}})
     provider = create_autospec(up_on_ec2.Ec2Provider, instance=True, topology=topology)
-    with pytest.raises(PrimetimeError, match=f"{name} was last converged by primetime 0.10.0"):
+    with pytest.raises(PrimetimeError, match=f"{name} was last converged by primetime 0.11.0"):
         up_on_ec2.up(None, SimpleNamespace(provider=provider), None)
     assert provider.method_calls == []
 

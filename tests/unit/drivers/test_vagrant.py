@@ -4,9 +4,8 @@ The recordings are from vagrant 2.3.4 with vagrant-lxc 1.4.3 (with other folder 
 recording replaces vagrant on the PATH; tests/machine/test_vagrant_lxc.py uses the real one.
 """
 
-import json
 from collections.abc import Callable, Sequence
-from dataclasses import asdict
+from dataclasses import replace
 from ipaddress import IPv4Network
 from pathlib import Path
 from types import SimpleNamespace
@@ -27,6 +26,7 @@ from primetime.drivers.vagrant.driver import VagrantNodeDriver
 from primetime.drivers.vagrant.errors import VagrantError, error_of
 from primetime.drivers.vagrant.machine_readable import Row, by_target, parse, progress, rows
 from primetime.inventory import host_differences, providers
+from primetime.providers.vagrant.driver import declaration_in
 from primetime.topology import load
 
 RECORDED = REPO / "tests" / "unit" / "recorded" / "vagrant"
@@ -154,14 +154,14 @@ def vagrant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stand:
     def stand(recording: str, made: bool = True, code: int = 0, provider: str = "libvirt") -> VagrantNodeDriver:
         noted = f'echo "${{VAGRANT_LOG+set}}$VAGRANT_DOTFILE_PATH $*" >> {tmp_path}/calls'
         stand_in(tmp_path, "vagrant", f"{noted}\ncat {RECORDED / recording}\nexit {code}\n")
-        if made:  # as 0.8.0 has recorded it
+        if made:
             here = project.recorded_or_new(NAME, provider)
             here.network.remember(IPv4Network("10.141.239.0/24"))
-            (here.network.folder / "vagrant.json").write_text(json.dumps(asdict(here)))
-            (here.network.folder / "topology.yml").write_text(TOPOLOGY)
             Path(here.dotfile).mkdir(exist_ok=True)
             addresses = {"redis-1": "10.141.239.133", "redis-2": "10.141.239.36"}
-            (Path(here.dotfile) / "primetime.json").write_text(json.dumps(addresses))
+            declared = declaration_in(tmp_path / "t.yml")
+            machines = {name: replace(each, address=addresses[name]) for name, each in declared.machines.items()}
+            here.remember(replace(declared, machines=machines))
         driver: VagrantNodeDriver = get_driver("vagrant")(
             NAME, ex_provider=provider, ex_topology=str(tmp_path / "t.yml")
         )
@@ -243,11 +243,12 @@ def test_an_undeclared_machine_stays_recorded_while_it_exists(
     assert [each.is_declared for each in made.declaration().machines.values()] == [True, False][:machines]
 
 
-def test_vagrant_does_not_get_another_topology_s_container_in_a_shared_folder(vagrant: Stand) -> None:
-    vagrant("status-none", provider="lxc")
-    note(made := project.recorded_or_new(NAME, "lxc"), "redis-1")
-    (made.folder_of("redis-1") / "id").write_text("primetime_other_redis-1")
-    assert (made.ids(), list(json.loads(made.environment()[project.MACHINES])["machines"])) == ({}, ["redis-2"])
+def test_machines_of_a_release_before_the_upgrade_stop_are_not_taken_for_absent(vagrant: Stand) -> None:
+    driver = vagrant("status-none")
+    folder = project.recorded(NAME).network.folder
+    (folder / "machines.json").rename(folder / "topology.yml")
+    with pytest.raises(PrimetimeError, match=r"with primetime 0\.12\.0 first"):
+        driver.list_nodes()
 
 
 def test_network_faults_are_refused_for_machines_that_are_no_containers(tmp_path: Path) -> None:

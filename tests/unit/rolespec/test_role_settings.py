@@ -38,28 +38,6 @@ def test_fields_methods_and_constants_in_capitals_are_the_role_s_own() -> None:
     assert (Counter().doubled, Counter.MOST, Counter().exposes(), Counter.quorum) == (16250, 7, [], False)
 
 
-ALIASES = [
-    ("keeps", "data_dirs", ("/var/lib/counter",)),
-    ("least_mb", "min_memory_mb", 512),
-    ("most", "max_hosts", 2),
-    ("several_need", "needs_if_several", "zookeeper"),
-    ("works_with", "min_hosts", 3),
-]
-
-
-@pytest.mark.parametrize(("old", "new", "value"), ALIASES)
-def test_a_declaration_has_its_value_under_both_names(old: str, new: str, value: object) -> None:
-    for declared in (old, new):
-        cls = type("Counter", (RoleSettings,), {declared: value})
-        heir = type("Heir", (cls,), {})
-        assert [getattr(owner, name) for owner in (cls, heir) for name in (old, new)] == [value] * 4
-
-
-def test_a_declaration_that_contradicts_its_alias_is_an_error() -> None:
-    with pytest.raises(TypeError, match="declares both max_hosts and its alias most: remove most"):
-        type("Counter", (RoleSettings,), {"most": 2, "max_hosts": 3})
-
-
 def test_a_setting_with_the_name_of_a_declaration_is_an_error() -> None:
     with pytest.raises(TypeError, match="both a setting and a declaration"):
 

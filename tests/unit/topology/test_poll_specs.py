@@ -71,12 +71,8 @@ POLL = "polls:\n  final:\n    choices:\n      a: Zoë\n"
         (f"{POLL}      b: Symphony #9\r\n", "only 'Symphony'"),
         (f"{POLL}      b: &ME live", "&ME is an anchor .* only 'live'"),
         ("brand:\n  title: The #1 Show", "only 'The'"),
-        (f"{POLL}      b: Zoe\u0308", "has 'Zoë' twice"),
         pytest.param(many_polls(200), "", id="200 polls"),
         pytest.param(many_polls(201), "201 polls slow down", id="201 polls"),
-        ("polls: {final: [a, b, a]}", "has 'a' twice"),
-        (f"{POLL}      =1+1: Two", "as a formula"),
-        ("polls: {final: [a, '@SUM(A1)']}", "as a formula"),
         (f"{POLL}      b: 'No #9' #quoted\n      c: C# # note\n      d: =1+1  #note\n      '-1': Less", ""),
         (f"{POLL}      b: &ben Ben\n    question: *ben\nprotect_shows: true #note", ""),
     ],
@@ -86,6 +82,20 @@ def test_text_that_would_be_misread_loads_with_a_warning(text, warning, monkeypa
     monkeypatch.setattr(notices, "send", sent.add)
     demo_with(text)
     assert len(sent) == bool(warning) and all(re.match(rf"warning: t.yml:\d+:\d+: .*{warning}", line) for line in sent)
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        (f"{POLL}      b: Zoe\u0308", "has 'Zoë' twice"),
+        ("polls: {final: [a, b, a]}", "has 'a' twice"),
+        (f"{POLL}      =1+1: Two", "as a formula"),
+        ("polls: {final: [a, '@SUM(A1)']}", "as a formula"),
+    ],
+)
+def test_choices_that_would_be_misread_are_refused(text, problem):
+    with pytest.raises(UsageError, match=rf"t.yml:\d+:\d+: .*{problem}"):
+        demo_with(text)
 
 
 def test_the_comments_of_init_become_a_brand_and_a_poll():

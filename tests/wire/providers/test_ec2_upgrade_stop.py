@@ -1,4 +1,4 @@
-"""`up` on EC2 reads from the cluster's bucket which release has converged its hosts, and stops before 0.11.0."""
+"""`up` on EC2 reads from the cluster's bucket which release has converged its hosts, and stops before 0.12.0."""
 
 import pytest
 
@@ -23,8 +23,8 @@ def test_up_changes_a_cluster_only_after_the_stop_has_converged_it(account):
     def most_collectors():
         return find(account.as_user(OPERATOR), changed.name)["group", "collector"].values["max"]
 
-    with pytest.raises(PrimetimeError, match=rf"(?s)master-1 .* primetime 0\.10\.0.*revision {upgrade_stop.REVISION}"):
-        up_after("0.10.0")
+    with pytest.raises(PrimetimeError, match=rf"(?s)master-1 .* primetime 0\.11\.0.*revision {upgrade_stop.REVISION}"):
+        up_after("0.11.0")
     assert most_collectors() == 4
     up_after(upgrade_stop.VERSION)
     assert most_collectors() == 5

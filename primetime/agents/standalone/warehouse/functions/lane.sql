@@ -3,8 +3,8 @@
 
 CREATE SCHEMA IF NOT EXISTS lane;
 
--- A line is an event's bytes, a tab, its time of receipt, a tab, and `t` if it is verified or else `f`. Shippers up to
--- version 0.6.0 send only the bytes. Later ones send the rest if the source of lane.add has the word `received_ms`.
+-- A line is an event's bytes, a tab, its time of receipt, a tab, and `t` if it is verified or else `f`.
+-- An event that was stored without a receipt has only its bytes.
 CREATE OR REPLACE FUNCTION lane.bytes(line text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT split_part(line, E'\t', 1) $$;
 

@@ -1,6 +1,6 @@
 """Regenerates jars/classes.xz, the list of classes for the JVM archives. Run it after the jars have changed:
 
-    python -m primetime.providers.local.class_list TOPOLOGY
+    python -m tests.support.class_list TOPOLOGY
 
 The local topology must have no hosts yet. Its daemons record the classes that they load during a first demo, and during
 a second one after a restart. The hosts are removed at the end.
