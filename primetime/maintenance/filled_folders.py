@@ -63,7 +63,8 @@ def list_folders(record: Record, groups: Iterable[str], skipped: Collection[str]
     folders = {}
     for group in groups:
         paths = deletion.outermost([*data_dirs([group]), *recorded.get(group, Resources()).data])
-        if counted := [path for path in paths if not is_within_any(path, skipped)]:
+        counted = [path for path in paths if not is_within_any(path, skipped)]
+        if counted:
             folders[group] = counted
             skipped = [*skipped, *counted]
     return folders

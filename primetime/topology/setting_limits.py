@@ -43,6 +43,8 @@ BYTES_EACH: dict[str, float] = {
 }
 _FOR_EACH_WORKER = ("collector_worker_connections",)
 _OF_SPOOL = ("collector_spool_budget_mb", "collector_segment_mb", "collector_workers")
+_OF_HEAP = ("hbase_regionserver_memstore_share", "hbase_regionserver_block_cache_share")
+HEAP_PERCENT = 80  # a RegionServer does not start if those two leave less than a fifth of its heap
 
 
 def require(topology: Topology) -> None:
@@ -55,7 +57,7 @@ def problems(topology: Topology) -> list[Problem]:
     found: list[Problem] = []
     for node in host_groups.one_of_each_kind(topology):
         host = _Host(topology, node)
-        found += [*host.check_ranges()] or [*host.check_memory(), *host.check_spool()]
+        found += [*host.check_ranges()] or [*host.check_memory(), *host.check_spool(), *host.check_heap()]
     return list(dict.fromkeys(found))
 
 
@@ -99,6 +101,15 @@ class _Host:
             needs = f"a spool of {budget_mb:,} MiB must hold {segments} segments with {needed_mb:,} MiB"
             hint = "raise collector_spool_budget_mb, or lower collector_segment_mb"
             yield Problem(f"{self._name(stated[0])} is {self._stated[stated[0]]}, so {needs}", hint)
+
+    def check_heap(self) -> Iterator[Problem]:
+        stated = [key for key in _OF_HEAP if key in self._stated]
+        shares = [value("hbase_regionserver", name, self._settings) for name in ("memstore_share", "block_cache_share")]
+        percent = round(100 * sum(shares))
+        if stated and percent > HEAP_PERCENT:
+            takes = f"memstores and block cache take {percent} % of the heap"
+            hint = f"keep {' and '.join(_OF_HEAP)} at {HEAP_PERCENT / 100} together"
+            yield Problem(f"{self._name(stated[0])} is {self._stated[stated[0]]}, so {takes}", hint)
 
     def _find_range(self, key: str) -> ranges.Range:
         """A project's copy of a unit may have the right to open privileged ports. Processes get other ports."""

@@ -63,7 +63,8 @@ def find_databases(names: Iterable[str]) -> Iterator[Problem]:
 
 def everything(folder: Path) -> dict[str, Path]:
     """Return {name: file} of all files and empty folders in a folder, except Python's bytecode."""
-    return {name: path for name, path in _walk(folder, "", lambda *_: False) if not name.endswith(".pyc")}
+    entries = _walk(folder, "", lambda *_: False)
+    return {name: path for name, path in entries if not name.endswith(".pyc")}
 
 
 def _walk(folder: Path, prefix: str, is_left_out: Callable[[str, bool], bool]) -> Iterator[tuple[str, Path]]:

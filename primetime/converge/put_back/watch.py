@@ -91,7 +91,8 @@ def list_readers(of: Host, path: str) -> dict[str, str]:
     """Service → `restart` or `reload`, for those that a change of this file concerns."""
     readers = {}
     for service, each in _watches.get(of, {}).items():
-        if actions := {action for root, action in each.applied_by if kept_files.is_within_any(path, [root])}:
+        actions = {action for root, action in each.applied_by if kept_files.is_within_any(path, [root])}
+        if actions:
             readers[service] = "restart" if "restart" in actions else "reload"
     return readers
 

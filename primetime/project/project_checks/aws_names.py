@@ -88,7 +88,8 @@ def _instance_types() -> frozenset[str]:
 @cache
 def _regions() -> frozenset[str]:
     partitions = json.loads((_data_folder() / "partitions.json").read_bytes())["partitions"]
-    return frozenset(name for partition in partitions for name in partition["regions"] if name[-1].isdigit())
+    names = [name for partition in partitions for name in partition["regions"]]
+    return frozenset(name for name in names if name[-1].isdigit())  # the others are like `aws-global`
 
 
 def _data_folder() -> Path:

@@ -49,6 +49,14 @@ def test_each_pattern_and_size_is_for_a_setting():
     assert setting_limits.BYTES_EACH.keys() <= NUMBERS.keys()
 
 
+@pytest.mark.parametrize(("share", "refusals"), [(0.3, 0), (0.31, 1)])
+def test_a_region_server_keeps_a_fifth_of_its_heap(share, refusals):
+    demo = load("demo")
+    topology = replace(demo, settings={**demo.settings, "hbase_regionserver_block_cache_share": share})
+    found = setting_limits.problems(topology)
+    assert ["take 81 % of the heap" in problem.message for problem in found] == [True] * refusals
+
+
 @pytest.mark.parametrize(
     ("role", "settings", "problem"),
     [
