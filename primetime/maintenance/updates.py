@@ -12,12 +12,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from primetime.core.errors import NotAsDeclared, PrimetimeError
-from primetime.core.paths import PACKAGE, page
+from primetime.core.files import source_files
+from primetime.core.paths import PACKAGE, page, project
 from primetime.core.waiting import scale_by_load, wait_for
 from primetime.inventory.model import Inventory
-from primetime.maintenance import pins
+from primetime.rolespec import role_folders
+from primetime.rolespec.dependencies import role
 from primetime.topology import NodeSpec
 
+_PIN = re.compile(r"""["']([a-z0-9][a-z0-9.+-]+=\d[\w.+~:-]*)["']""")
 PROGRAM = PACKAGE / "agents/standalone/base/updates.py"
 METRICS = "/etc/primetime/base/exporter/updates.prom"
 APT_S = 1800.0
@@ -42,7 +45,7 @@ class Scope:
 
     def options(self, inventory: Inventory, node: NodeSpec) -> list[str]:
         """As options of the host's program."""
-        return [*self.words, *(f"--pin={pin}" for pin in pins.of_host(inventory, node))]
+        return [*self.words, *(f"--pin={pin}" for pin in _find_pins(inventory, node))]
 
 
 @dataclass(frozen=True)
@@ -143,3 +146,14 @@ def _major(version: str) -> str:
 def _call(inventory: Inventory, node: NodeSpec, *arguments: str) -> str:
     command = ["python3", "-c", PROGRAM.read_text(), *arguments]
     return inventory.host(node.name).run(shlex.join(command), APT_S)
+
+
+def _find_pins(inventory: Inventory, node: NodeSpec) -> list[str]:
+    """Texts like `jq=1.6-2.1` in the settings and code of a host. One that names no installed version does no harm."""
+    own_roles = sorted(filter(role_folders.is_own, set(map(role, node.groups))))
+    patterns = [f"roles/{name}/*.py" for name in own_roles]
+    if role_folders.has_own_deploy():
+        patterns += ["deploy.py", "tasks/**/*.py"]
+    code = [file.read_text(errors="replace") for pattern in patterns for file in source_files(project(), pattern)]
+    uncommented = re.sub(r"(?m)^\s*#.*", "", "\n".join(code))
+    return sorted(set(_PIN.findall(f"{inventory.settings(node)!r}\n{uncommented}")))

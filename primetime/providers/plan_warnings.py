@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from primetime.artifacts import jar_pins
 from primetime.core.paths import page
 from primetime.inventory import phones, standing_notes
-from primetime.providers import access_exceptions
-from primetime.topology import Topology, idle_settings, store_limits, unapplied_settings
+from primetime.rolespec.dependencies import label
+from primetime.rolespec.settings import settings_classes, value
+from primetime.topology import Topology, host_groups, idle_settings, store_limits, unapplied_settings
 from primetime.topology.safeguards import State, list_safeguards
 from primetime.topology.shows import evening, needed_hosts, web_hosts
 
@@ -22,7 +24,7 @@ def plan_warnings(topology: Topology) -> list[str]:
         *unapplied_settings.on_hosts(topology),
         *idle_settings.warnings(topology),
         *jar_pins.warnings(),
-        *access_exceptions.text_lines(topology),
+        *_list_access_exceptions(topology),
     ]
     slow += [*evening.plan_lines(topology), *store_limits.warnings(topology)]
     slow += web_hosts.text_lines(topology)
@@ -59,3 +61,19 @@ def show_gaps(topology: Topology) -> list[str]:
     if not lines:
         return []
     return [f"for a real show, {topology.name} still lacks ({page('run/first-show.md')}):", *lines]
+
+
+def _list_access_exceptions(topology: Topology) -> list[str]:
+    return [f"further access: {text}" for text in dict.fromkeys(_find_access_exceptions(topology))]
+
+
+def _find_access_exceptions(topology: Topology) -> Iterator[str]:
+    for node in host_groups.nodes_and_models(topology):
+        groups = node.groups
+        settings = topology.settings_on(node)
+        for group, cls in settings_classes().items():
+            if group in groups and cls.reaches_as:
+                yield f"reaches_as of {label(group)} gives every account of its hosts the access of {cls.reaches_as}"
+        if "hbase_thrift" in groups and (users := value("hbase_thrift", "users", settings)):
+            yield f"hbase_thrift_users admits {', '.join(users)}"
+        yield from (f"base_allow has the rule {rule}" for rule in value("base", "allow", settings))

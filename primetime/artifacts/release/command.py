@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
+import os
+import re
 import shlex
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 
-from primetime.artifacts.release import variables
 from primetime.artifacts.release.runtime import Building
 from primetime.core import distributions, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.processes.subprocesses import dies_with_parent
 
+_PROXY = re.compile(r"(?i:(https?|all|no)_proxy)")
+# They say where programs and packages are, and do not change what is built.
+_OF_TOOLS = re.compile(
+    r"PATH|HOME|USER|LOGNAME|SHELL|LANG|LD_LIBRARY_PATH|JAVA_HOME|NODE_EXTRA_CA_CERTS|NODE_AUTH_TOKEN|NPM_TOKEN"
+    rf"|(LC|XDG|SSL_CERT|NVM|FNM|VOLTA|ASDF|MISE|COREPACK|(?i:npm_config))_\w+|{_PROXY.pattern}"
+)
 _SCRIPT, _LOG, _PASSED = "build.sh", "build.log", "build.passed"  # beside the release's folders, and never packed
 _RUN = f"if sh {_SCRIPT} >{_LOG} 2>&1 </dev/null; then touch {_PASSED}; fi"
 _SHOWN_LINES = 20
@@ -33,7 +40,7 @@ def run(building: Building, packages: Sequence[str] = ()) -> None:
         run_here(building, reason)
         return
     _write_script(building, _like_a_process(building))
-    proxies = [f"{name}={value}" for name, value in variables.of_proxies().items()]
+    proxies = [f"{name}={value}" for name, value in _proxy_variables().items()]
     program = f"export {shlex.join(['HOME=/tmp', *proxies])}\n{_RUN}"
     building.workshop(program, packages, building.root, building.progress)
     _check(building)
@@ -68,7 +75,7 @@ def _run_script(building: Building) -> None:
     tools.mkdir()
     temporary.mkdir()
     (tools / "python").symlink_to(sys.executable)  # for the scripts of an app in another language
-    environment = {**variables.of_tools(), "TMPDIR": str(temporary)}
+    environment = {**_tool_variables(), "TMPDIR": str(temporary)}
     environment["PATH"] = f"{environment.get('PATH', '/usr/bin:/bin')}:{tools}"
     subprocess.run(dies_with_parent(["sh", "-c", _RUN]), cwd=building.root, env=environment, check=False)
     _check(building)
@@ -83,3 +90,12 @@ def _check(building: Building) -> None:
         f"`{building.command}` failed for {building.source}. A build gets the topology's env, but no secrets, "
         f"and no variable of your shell. Its output:\n{tail}"
     )
+
+
+def _proxy_variables() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if _PROXY.fullmatch(name)}
+
+
+def _tool_variables() -> dict[str, str]:
+    """The variables that a build on this machine always gets. They are no part of a release's version."""
+    return {name: value for name, value in os.environ.items() if _OF_TOOLS.fullmatch(name)}
