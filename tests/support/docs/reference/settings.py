@@ -11,7 +11,15 @@ from primetime.rolespec.dependencies import label
 from primetime.rolespec.settings import _named, settings_classes
 from tests.support.docs.reference.markup import comments, prose, table
 
-HEAD = ("setting", "type", "default", "meaning")
+HEAD = ("setting", "default", "meaning")
+SHOWN_BY_DEFAULT = (
+    "a whole number",
+    "a number",
+    "true or false",
+    "text",
+    "a list, each text",
+    "a list, each a whole number",
+)
 # Patterns for the settings that tune primetime's own programs.
 TUNING = (
     *("collector_commit_*", "collector_segment_*", "collector_handshake_wait_ms"),
@@ -46,9 +54,9 @@ def _row(cls: type[RoleSettings], field: Field[Any]) -> tuple[str, ...]:
     if "like" in field.metadata:
         kind = kind.replace("text", field.metadata["like"].partition(" like ")[0].rstrip(","))
     default = json.dumps(getattr(cls(), field.name), ensure_ascii=False)
+    meaning = comments(cls)[field.name]
     return (
         f"`{cls.group}_{field.name}`",
-        prose(kind),
         f"that of `{field.metadata['follows']}`" if "follows" in field.metadata else f"`{default}`",
-        prose(comments(cls)[field.name]),
+        prose(meaning if kind in SHOWN_BY_DEFAULT or not meaning else f"{meaning} ({kind})"),
     )
