@@ -1,15 +1,15 @@
 """The `ha` topology for its fault tests, accessed through a gateway that the fault does not affect."""
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from redis.sentinel import MasterNotFoundError
+
 from primetime.core import http_client
-from primetime.core.paths import REPO
 from primetime.data.storage.hbase import HbaseUnavailable
+from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import NodeSpec, load
@@ -84,20 +84,24 @@ class Store(Cluster):
         (found,) = [name for name, state in self.namenodes().items() if state == "active"]
         return found
 
+    def primary_redis(self) -> str:
+        """The host that the Sentinels call the primary; empty while they agree on none."""
+        client = client_of(self.inventory)
+        assert client
+        try:
+            address = client.connection_pool.get_master_address()[0]
+        except MasterNotFoundError:
+            return ""
+        finally:
+            client.close()
+        [found] = [name for name, where in self.inventory.located.items() if where.address == address]
+        return found
+
     def burst(self, patience_s: float) -> Plan:
         return Plan(show=self.show, updates=20_000, seconds=BURST_S, batch=10, stored_deadline_s=stretch(patience_s))
 
 
-@contextmanager
-def store(folder: Path, name: str) -> Iterator[Store]:
-    """The topology under another name, up and converged; removed at the end."""
-    path = folder / f"{name}.yml"
-    path.write_text((REPO / "inventories" / "ha.yml").read_text().replace("\nname: ha\n", f"\nname: {name}\n"))
-    with Cli(path).converged() as cli:
-        yield running(path, cli)
-
-
-def running(path: Path, cli: Cli | None = None) -> Store:
+def running(path: Path) -> Store:
     """One that is up."""
     assert load(str(path)).in_group("hdfs_journalnode")
-    return Store(Demo(path, result=(cli or Cli(path)).json("status")))
+    return Store(Demo(path, result=Cli(path).json("status")))

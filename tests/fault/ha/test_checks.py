@@ -12,11 +12,11 @@ pytestmark = pytest.mark.release
 
 
 @pytest.fixture(scope="module")
-def paired(ha: Store) -> Iterator[Cli]:
+def paired(store: Store) -> Iterator[Cli]:
     """The store passes all checks before these tests, and after them."""
-    until(whole, ha.demo)
-    yield ha.demo
-    until(whole, ha.demo)
+    until(whole, store.demo)
+    yield store.demo
+    until(whole, store.demo)
 
 
 @pytest.mark.parametrize("walks", cases("ha"))

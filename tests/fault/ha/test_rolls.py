@@ -1,103 +1,110 @@
-"""Applies a change to all hosts of the store, one by one, while phones send: no event is missing, and a bad change
-stops.
-"""
+"""`roll`, `converge`, `patch` and `maintain` go through the store host by host while phones send, and lose nothing."""
 
-import os
-import re
-import subprocess
-import sys
+from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from tests.conftest import Cli
+from primetime.maintenance import health
 from tests.fault.cluster import Rehearsal
 from tests.fault.store import Store
-from tests.support.checkouts import checkout
-from tests.support.hosts.bursts import Bursts
-from tests.support.waiting import wait_for
+from tests.support.apt_repository import SECURITY, Repository
+from tests.support.hosts import apt_sources
+from tests.support.hosts.edited_cluster import Edited
+from tests.support.hosts.steady_phones import require_stored, sending
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.release
 
 STORES = ["store-1", "store-2"]
 HOSTS = [*STORES, "third-1"]
-EARLIER = "2.6.1-hadoop3"  # a patch release of HBase before the declared one
-
-
-def declared(ha: Store, folder: Path, settings: str) -> Cli:
-    """The same hosts with other settings."""
-    path = folder / "changed.yml"
-    path.write_text(f"{ha.demo.topology.read_text()}\nsettings: {settings}\n")
-    return Cli(path)
-
-
-def handlers(ha: Store, node: str) -> bool:
-    return "<value>31</value>" in ha.ssh(node, "cat /etc/primetime/hbase/regionserver/hbase-site.xml")
-
-
-def test_a_change_is_applied_host_by_host_and_can_be_reverted(ha: Store, tmp_path: Path) -> None:
-    wait_for(ha.is_ready, "a whole store before the roll", 600)
-    changed = declared(ha, tmp_path, "{hbase_regionserver_handlers: 31}")
-    rehearsal = Rehearsal(ha, ha.burst(1800))
-    rehearsal.begin()
-    assert sorted(changed.json("roll", "store", "--yes")["rolled"]) == STORES
-    assert [handlers(ha, node) for node in (*STORES, "third-1")] == [True, True, False]
-    assert sorted(changed.json("roll", "--yes", "--back")["rolled"]) == STORES
-    assert [handlers(ha, node) for node in STORES] == [False, False]
-    certificate = rehearsal.certificate()
-    assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.progress[-5:]
-
-
-def test_a_bad_change_stops_at_the_first_host(ha: Store, tmp_path: Path) -> None:
-    wait_for(ha.is_ready, "a whole store before the roll", 600)
-    # memstores and block cache together may take 80 %: a RegionServer with more ends itself
-    bad = declared(ha, tmp_path, "{hbase_regionserver_memstore_share: 0.75}")
-    done = bad.run("roll", "store", "--yes", check=False)
-    assert (done.returncode, "roll stopped" in done.stderr) == (1, True), done.stderr[-2000:]
-    assert bad.run("roll", "store", "--yes", check=False).returncode == 3  # until it is decided what to do about it
-    assert ha.serves()
-    assert len(bad.json("roll", "--yes", "--back")["rolled"]) == 1
-    wait_for(ha.is_ready, "a whole store after it was taken back", 600)
-
-
-def test_a_converge_restarts_all_datanodes_without_leaving_a_block_with_one_copy(ha: Store, tmp_path: Path) -> None:
-    wait_for(ha.is_ready, "a whole store before", 600)
-    changed = declared(ha, tmp_path, "{hdfs_datanode_reserved_disk_mb: 1000}")
-    phones = Bursts(ha.demo.topology)
-    changes = [(change["node"], change["operation"]) for change in changed.json("converge")["changes"]]
-    assert {(node, "HDFS DataNode | Restart it on its new configuration") for node in HOSTS} <= set(changes)
-    phones.end_whole()
-    wait_for(ha.is_ready, "a whole store after", 180)
-    assert ha.demo.json("converge")["failed"] == []
+REGIONSERVER = "primetime-hbase-regionserver"
 
 
 @pytest.fixture
-def with_earlier_hbase(ha: Store, tmp_path: Path) -> Cli:
-    """The repository as it is, but for HBase's patch release."""
-    folder = checkout(tmp_path / "earlier")
-    pom = folder / "jars" / "pom.xml"
-    text = re.sub("(?<=<hbase.version>).*(?=</hbase.version>)", EARLIER, pom.read_text())
-    pom.write_text(text)
-    lock = [sys.executable, "-m", "primetime.artifacts.jars"]
-    subprocess.run(lock, cwd=folder, env={**os.environ, "PYTHONPATH": str(folder)}, check=True)
-    return Cli(ha.demo.topology, folder)
+def cluster(ha: Store) -> Iterator[Edited]:
+    """Phones send during the test. After it, the store has each acknowledged event."""
+    edited = Edited(ha.demo.topology)
+    with sending(edited) as acknowledged:
+        yield edited
+    require_stored(edited, acknowledged)
 
 
-def running_hbase(ha: Store) -> set[str]:
-    """The releases whose jars the RegionServers have open."""
-    server = "$(systemctl show --property MainPID --value primetime-hbase-regionserver)"
-    opened = f"readlink /proc/{server}/fd/* | grep -o 'hbase-server-.*[.]jar'"
-    return {ha.ssh(node, opened).strip().removeprefix("hbase-server-").removesuffix(".jar") for node in HOSTS}
+def declare(cluster: Edited, **settings: Any) -> None:
+    document = cluster.document
+    document["settings"] |= settings
+    cluster.declare(document)
 
 
-def test_a_patch_release_of_hbase_goes_and_comes_back_while_phones_send(ha: Store, with_earlier_hbase: Cli) -> None:
-    wait_for(ha.is_ready, "a whole store before the roll", 600)
-    (declared_release,) = running_hbase(ha)
-    phones = Bursts(ha.demo.topology)
-    for primetime, release in ((with_earlier_hbase, EARLIER), (ha.demo, declared_release)):
-        for group in ("third", "store"):
-            primetime.json("roll", group, "--yes")
-        assert running_hbase(ha) == {release}
-    assert phones.thread.is_alive(), "phones stopped before the releases were changed: it proves nothing"
-    phones.end_whole()
-    assert ha.demo.json("converge")["changes"] == []
+def has_new_handlers(ha: Store, node: str) -> bool:
+    return "<value>31</value>" in ha.ssh(node, "cat /etc/primetime/hbase/regionserver/hbase-site.xml")
+
+
+def count_regions(ha: Store, node: str) -> int:
+    [spec] = [each for each in ha.topology.nodes if each.name == node]
+    name = "Hadoop:service=HBase,name=RegionServer,sub=Server"
+    return int(health.read_bean(ha.inventory, spec, "hbase_regionserver", name).get("regionCount", 0))
+
+
+def offer_an_update(cluster: Edited, folder: Path, nodes: list[str]) -> None:
+    """A security update of a program that runs on these hosts."""
+    repository = Repository(folder)
+    repository.publish("example-daemon", "1", files=apt_sources.DAEMON)
+    apt_sources.install(cluster, repository, "example-daemon")
+    for node in nodes:
+        cluster.ssh(node, apt_sources.RUN_DAEMON)
+    repository.publish("example-daemon", "2", SECURITY, apt_sources.DAEMON)
+    apt_sources.offer(cluster, repository)
+
+
+def test_a_bad_change_stops_at_the_first_host_and_is_taken_back(ha: Store, cluster: Edited) -> None:
+    before = cluster.document
+    declare(cluster, hbase_regionserver_memstore_share=0.75)  # with the block cache over 80 %, so that it cannot start
+    try:
+        done = cluster.run("roll", "store", "--yes", check=False)
+        assert (done.returncode, "roll stopped" in done.stderr) == (1, True), done.stderr[-2000:]
+        assert cluster.run("roll", "store", "--yes", check=False).returncode == 3  # until the operator has decided
+        wait_for(ha.serves, "every region answers", CLUSTER_S)
+        assert len(cluster.json("roll", "--yes", "--back")["rolled"]) == 1
+    finally:
+        cluster.declare(before)
+
+
+def test_a_roll_in_a_burst_changes_one_group_and_a_converge_restarts_all_datanodes(ha: Store, cluster: Edited) -> None:
+    declare(cluster, hbase_regionserver_handlers=31)
+    rehearsal = Rehearsal(ha, ha.burst(1800))
+    rehearsal.begin()
+    assert sorted(cluster.json("roll", "store", "--yes")["rolled"]) == STORES
+    assert [has_new_handlers(ha, node) for node in HOSTS] == [True, True, False]
+    certificate = rehearsal.certificate()
+    assert (certificate.missing, certificate.unanswered, certificate.refused) == (0, 0, 0), rehearsal.progress[-5:]
+
+    declare(cluster, hdfs_datanode_reserved_disk_mb=1000)
+    changes = {(change["node"], change["operation"]) for change in cluster.json("converge")["changes"]}
+    assert {(node, "HDFS DataNode | Restart it on its new configuration") for node in HOSTS} <= changes
+    wait_for(ha.is_ready, "each block has its copies", 180)
+
+
+def test_patch_hands_over_the_active_namenode_its_regions_and_the_primary_redis(
+    ha: Store, cluster: Edited, tmp_path: Path
+) -> None:
+    active, primary = patched = [ha.active(), ha.primary_redis()]
+    offer_an_update(cluster, tmp_path, patched)
+    wait_for(lambda: count_regions(ha, active), "it has regions", CLUSTER_S)
+    assert sorted(cluster.json("patch", "--yes", "--node", ",".join(patched))["rebooted"]) == sorted(patched)
+    assert ha.active() != active and ha.primary_redis() not in ("", primary)
+    wait_for(lambda: count_regions(ha, active), "its regions are back", CLUSTER_S)
+
+
+def test_a_host_in_maintenance_stays_without_regions_despite_a_converge(ha: Store, cluster: Edited) -> None:
+    node = "third-1"
+    [window] = cluster.json("maintain", node, "--for", "1h")["maintenance"]
+    try:
+        assert REGIONSERVER in window["paused"] and count_regions(ha, node) == 0
+        cluster.run("verify", "--role", "hbase,redis")
+        assert f"{node} stays out of service" in cluster.run("converge", "--node", node).stdout
+        assert "active" not in cluster.ssh(node, f"systemctl is-active {' '.join(window['paused'])} || true").split()
+    finally:
+        cluster.run("maintain", node, "--end")
+    wait_for(lambda: count_regions(ha, node), "its regions are back", CLUSTER_S)

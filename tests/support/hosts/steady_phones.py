@@ -13,7 +13,7 @@ from primetime.inventory.live import live
 from primetime.topology import load
 from tests.conftest import Cli
 from tests.support.servers.collector_server import SHOW, event
-from tests.support.waiting import wait_for
+from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 EVERY_S = 0.2
 
@@ -48,3 +48,14 @@ def sending(cli: Cli, show: str = SHOW) -> Iterator[set[str]]:
     finally:
         ended.set()
         thread.join()
+
+
+def require_stored(cli: Cli, acknowledged: set[str], show: str = SHOW) -> None:
+    """Wait until the store has the ids that are acknowledged by now."""
+    ids = set(acknowledged)
+
+    def stored() -> set[str]:
+        return {json.loads(line)["id"] for line in cli.run("events", show, check=False).stdout.splitlines()}
+
+    wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
+    print(f"all {len(ids)} acknowledged events are stored")

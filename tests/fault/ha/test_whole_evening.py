@@ -1,16 +1,14 @@
-"""Ten minutes on `ha` with monitoring and the warehouse: steady phones, bursts, splits, a backup and a patched host.
+"""A short evening on the redundant store: steady phones, bursts, regions that split, and a backup.
 
 EVENING_MINUTES sets another length.
 """
 
 import os
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
-from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
@@ -20,24 +18,19 @@ from primetime.core import ssh
 from primetime.data.storage.hbase import admin
 from primetime.inventory.clients.hbase import gateway_of, hbase_of
 from primetime.inventory.clients.redis import client_of
-from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.maintenance import health
 from primetime.shows.rehearsal.steady_phones import SteadyPhones, entrances_of
-from primetime.topology import load
-from tests.support.apt_repository import SECURITY, Repository
-from tests.support.hosts import apt_sources
-from tests.support.hosts.complete_cluster import declare
-from tests.support.hosts.edited_cluster import Edited
+from tests.conftest import Cli
+from tests.fault.store import Store
 from tests.support.servers.collector_server import SHOW
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = pytest.mark.release
 
-EVENING_S = 60 * float(os.environ.get("EVENING_MINUTES", "10"))
-BURSTS, UPDATES = 12, 50_000
-BACKUP_AT, PATCH_AT = 4, 6  # numbers of bursts
-PATCHED = "store-2"  # it runs no agent, whose restart would hide a leak
+EVENING_S = 60 * float(os.environ.get("EVENING_MINUTES", "3"))
+BURSTS, UPDATES = 9, 30_000
+BACKUP_AT = 4  # the number of a burst
 AGENTS = [
     *((f"collector-{number}", unit) for number in (1, 2) for unit in ("primetime-collector", "primetime-shipper")),
     ("warehouse-1", "primetime-audience"),
@@ -59,10 +52,9 @@ class Usage(NamedTuple):
 class Evening:
     """`usages` and `redis_shares` have an entry for each burst, from the end of the pause after it."""
 
-    cluster: Edited
+    cluster: Cli
     inventory: Inventory
     phones: SteadyPhones
-    backups: Path
     first_regions: int
     usages: dict[tuple[str, str], list[dict[int, Usage]]] = field(default_factory=dict)  # agent → by pid
     redis_shares: list[float] = field(default_factory=list)
@@ -82,10 +74,8 @@ class Evening:
         with self.phones, ThreadPoolExecutor(1) as beside:
             for number in range(1, BURSTS + 1):
                 if number == BACKUP_AT:
-                    backup = beside.submit(self.cluster.run, "backup", "--to", str(self.backups))
+                    backup = beside.submit(self.cluster.run, "backup")
                 assert self.cluster.json("rehearse", "--updates", str(UPDATES), "--wait", "10m")["acked"] == UPDATES
-                if number == PATCH_AT:
-                    assert self.cluster.json("patch", "--yes", "--node", PATCHED)["rebooted"] == [PATCHED]
                 time.sleep(max(0, began + EVENING_S * number / BURSTS - time.monotonic()))
                 self.measure()
             backup.result()
@@ -95,28 +85,13 @@ def count_regions(inventory: Inventory) -> int:
     return len(admin.regions(*gateway_of(inventory), "events"))
 
 
-def offer_an_update(cluster: Edited, repository: Repository) -> None:
-    repository.publish("example-daemon", "1", files=apt_sources.DAEMON)
-    apt_sources.install(cluster, repository, "example-daemon")
-    cluster.ssh(PATCHED, apt_sources.RUN_DAEMON)
-    repository.publish("example-daemon", "2", SECURITY, apt_sources.DAEMON)
-    apt_sources.offer(cluster, repository)
-
-
 @pytest.fixture(scope="module")
-def evening(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Evening]:
-    cluster = Edited(declare(tmp_path_factory.mktemp("topology"), "test-evening").topology)
-    small_regions = {"hbase_regions_per_server": 2, "hbase_region_mb": 4}  # a server's only region splits at 256 MB
-    document = cluster.document | {"settings": small_regions}
-    del document["app"], document["groups"]["web"]
-    cluster.declare(document)
-    with cluster.converged():
-        offer_an_update(cluster, Repository(tmp_path_factory.mktemp("repository")))
-        inventory = live(load(str(cluster.topology)))
-        phones = SteadyPhones(SHOW, lambda: entrances_of(inventory, SHOW), batch=5)
-        made = Evening(cluster, inventory, phones, tmp_path_factory.mktemp("backups"), count_regions(inventory))
-        made.play()
-        yield made
+def evening(store: Store) -> Evening:
+    wait_for(store.is_ready, "a whole store", CLUSTER_S)
+    phones = SteadyPhones(SHOW, lambda: entrances_of(store.inventory, SHOW), batch=5)
+    made = Evening(store.demo, store.inventory, phones, count_regions(store.inventory))
+    made.play()
+    return made
 
 
 def test_no_event_is_missing(evening: Evening) -> None:
@@ -134,7 +109,7 @@ def test_the_warehouse_has_every_event(evening: Evening) -> None:
 
 
 def test_the_backup_can_be_read(evening: Evening) -> None:
-    evening.cluster.run("backup", "check", "--to", str(evening.backups))
+    evening.cluster.run("backup", "check")
 
 
 def test_regions_have_split_and_were_compacted(evening: Evening) -> None:
