@@ -14,13 +14,14 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
+from itertools import chain
 
 import pytest
 
 from primetime.drivers.ssh.on_server import STATE
 from tests.support.docs.documented import block_with, typed
 from tests.support.docs.first_show_page import APPLY, PAGE, SERVERS_PAGE
-from tests.support.first_show.data_centre import BALANCER, PREFIX
+from tests.support.first_show.data_centre import BALANCER
 from tests.support.first_show.servers_team import (
     ADDRESSES,
     MASTERS,
@@ -255,30 +256,26 @@ def test_the_advised_command_abandons_the_collector_with_the_protection_on(team:
     team.second.run("primetime up --during-show")
 
 
-def test_other_regionservers_take_over_from_one_that_is_killed_in_a_burst(team: Team) -> None:
-    regions, node = max((team.count_regions(node), node) for node in ADDRESSES if node.startswith("store-"))
-    assert regions
-    with team.burst():
-        team.console(node, "systemctl kill --kill-whom=all -s KILL primetime-hbase-regionserver")
-    wait_until_exact(team)
-
-
-def test_the_standby_takes_over_from_an_active_namenode_that_is_cut_off_in_a_burst(team: Team) -> None:
-    roles = {state: node for node, state in team.namenodes(*MASTERS).items()}
-    cut, other = roles["active"], roles["standby"]
-    with team.voting() as site, team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
-        wait_for_recovery(lambda: team.namenodes(other)[other] == "active", "the other NameNode is active", 60)
-        require_every_vote(site)
-    wait_for(lambda: team.namenodes(*MASTERS) == {other: "active", cut: "standby"}, "one active NameNode", CLUSTER_S)
-    wait_until_exact(team)
-
-
-def test_a_replica_takes_over_from_a_primary_redis_that_is_cut_off_in_a_burst(team: Team) -> None:
+def test_the_active_namenode_the_primary_redis_and_a_regionserver_fail_over_in_one_burst(team: Team) -> None:
+    """The first two are cut off, and so go on running. They have shared a host since the other one lost its power."""
+    [cut] = set(MASTERS) - {STOPPED}
+    regions, killed = max((team.count_regions(node), node) for node in ADDRESSES if node.startswith("store-"))
     with team.voting() as site:
-        [other] = set(MASTERS) - {cut := primary(site)}
+        if primary(site) != cut:
+            team.console(STOPPED, "systemctl stop primetime-redis")
+            primary(replace(site, redis_hosts=[cut]))
+            team.console(STOPPED, "systemctl start primetime-redis")
+        wait_for(lambda: has_replica(site), "the replica follows", CLUSTER_S)
+        assert regions and primary(site) == cut
+        assert team.namenodes(*MASTERS) == {cut: "active", STOPPED: "standby"}
         with team.burst(), team.centre.cut_cable(ADDRESSES[cut]):
-            primary(replace(site, redis_hosts=[other]))  # waits until it has taken over
-        assert primary(site) == other
+            team.console(killed, "systemctl kill --kill-whom=all -s KILL primetime-hbase-regionserver")
+            wait_for_recovery(lambda: team.namenodes(STOPPED)[STOPPED] == "active", "the other NameNode is active", 60)
+            primary(replace(site, redis_hosts=[STOPPED]))  # waits until it has taken over
+            require_every_vote(site)
+        swapped = {cut: "standby", STOPPED: "active"}
+        wait_for(lambda: team.namenodes(*MASTERS) == swapped, "one active NameNode", CLUSTER_S)
+        assert primary(site) == STOPPED
         wait_for(lambda: has_replica(site), "the old primary follows the new one", CLUSTER_S)
     wait_until_exact(team)
 
@@ -317,23 +314,6 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
             team.second.run(line)
     assert hosts_that_admit(team.first) == []
     wait_until_stored(team)
-
-
-def test_a_fourth_datanode_joins_and_leaves_while_phones_vote(team: Team) -> None:
-    """A converge after this step would restart HBase once more, because one of its limits follows the DataNodes."""
-    team.centre.add(address := f"{PREFIX}.44", 1024)
-    team.centre.console(address, f"echo '{team.second.key}' >{KEYS}")
-    team.trust(team.second, address)
-    extra = {"roles": ["hdfs/datanode"], "memory_mb": 1024, "hosts": [{"address": address}]}
-    with team.voting():
-        with editing(team.second) as topology:
-            topology["groups"]["extra"] = extra
-        team.second.run("primetime up", "primetime converge")
-        wait_for(lambda: team.count_datanodes() == 4, "the new DataNode serves", CLUSTER_S)
-        with editing(team.second) as topology:
-            del topology["groups"]["extra"]
-        assert team.second.json("primetime down --node extra-1 --yes")["removed"] == ["extra-1"]
-        team.centre.destroy(address)
     wait_until_exact(team)
 
 
@@ -353,10 +333,10 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
 
 
 def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:
-    """The new cluster has three of the purged servers."""
+    """The new cluster has four of the purged servers, and a warehouse as in the manual."""
     laptop, safe = workstation(team.centre.folder / "third"), team.centre.folder
     laptop.run(f"git clone --quiet {team.second.project}")
-    for node in (nodes := ("collector-1", "store-1", "watch-1")):
+    for node in (nodes := ("collector-1", "master-1", "store-1", "watch-1")):
         team.console(node, f"echo '{laptop.key}' >>{KEYS}")
     team.trust(laptop, *nodes)
     with editing(laptop) as topology:
@@ -372,10 +352,11 @@ def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(te
     laptop.run(*(line.replace("/media/safe", str(safe)) for line in keys))
     laptop.exported["PRIMETIME_BACKUP_KEY"] = (safe / "backup.key").read_text().strip()
     team.type_with_secrets(laptop, [line for line in APPLY if " set " in line])
-    for line in (line for step in steps if "warehouse" not in step[0] for line in step):
+    for line in chain.from_iterable(steps):
         laptop.run(line)
 
     assert stored_voters(laptop) == sorted(vote["user"] for vote in team.votes)
+    laptop.run(f"primetime warehouse check {SHOW}")
     assert "1 spool was given up" in laptop.run("primetime ledger")
     result = laptop.json(f"primetime poll result {SHOW} {POLL}", code=3)
     assert all(result[key] == team.result[key] for key in ("final", "votes", "ballots_sha256"))

@@ -1,20 +1,18 @@
-"""Events of the releases before the upgrade stop are complete in a real HBase: by way of the stop, and from a backup.
+"""Events of an early release are complete in a real HBase: by way of the upgrade stop, and from its backup.
 
-test_released_project.py shows the same for the last release.
+tests/fault/ha/test_after_upgrade.py shows the same for the last release.
 """
 
 import pytest
 
 from primetime.inventory.records import upgrade_stop
 from tests.conftest import Cli
-from tests.support.checkouts import RELEASES, build_first_image, checkout
+from tests.support.checkouts import RELEASES, checkout
 
 pytestmark = [pytest.mark.release, pytest.mark.needs("history")]
 
 EVENTS = 5000
-# The first releases with events, with backups and with today's backups, and the last one before the stop.
-# tests/unit/repo/test_stored_data.py opens the recorded data of the others.
-BEFORE_STOP = ["0.1.0", "0.2.0", "0.3.0", "0.10.0"]
+FIRST_WITH_BACKUPS = "0.2.0"  # tests/unit/repo/test_stored_data.py opens the recorded data of the other releases
 TOPOLOGY = """\
 name: test-old-data
 provider: nspawn
@@ -31,15 +29,11 @@ settings:
 """
 
 
-@pytest.mark.parametrize("version", BEFORE_STOP)
-def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch, version):
+def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     topology, backups = tmp_path / "test-old-data.yml", str(tmp_path / "backups")
     topology.write_text(TOPOLOGY)
-    then, now = Cli(topology, checkout(tmp_path / "release", RELEASES[version])), Cli(topology)
-    has_backups = version != "0.1.0"
-    if version == "0.1.0":
-        build_first_image(then.repository)
+    then, now = Cli(topology, checkout(tmp_path / "release", RELEASES[FIRST_WITH_BACKUPS])), Cli(topology)
 
     def require_all(events):
         assert now.run("events", "quiz").stdout.splitlines() == events
@@ -52,14 +46,11 @@ def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeyp
         then.run("rehearse", "--show", "quiz", "--updates", str(EVENTS))
         events = then.run("events", "quiz").stdout.splitlines()
         assert len(events) >= EVENTS
-        if has_backups:
-            then.run("backup", "--to", backups)
+        then.run("backup", "--to", backups)
         assert f"revision {upgrade_stop.REVISION}" in now.run("converge", check=False).stderr
         Cli(topology, checkout(tmp_path / "stop", upgrade_stop.REVISION)).run("converge")
         now.run("converge")
         require_all(events)
-        if not has_backups:
-            now.run("backup", "--to", backups)
     finally:
         assert now.json("down", "--yes", "--purge")["left"] == []
 

@@ -1,4 +1,4 @@
-"""The README's `small` grows to the recommended roles while phones send, retires its first host, and loses another.
+"""The README's `small` grows to the recommended roles while phones send, and loses a host.
 
 On the way, Ctrl-C interrupts the removal of a DataNode and the move of a NameNode, and a disk is destroyed after each.
 The tests change one cluster in turn. With `--on`, a walk can continue at the test that has failed.
@@ -18,7 +18,6 @@ from primetime.core.paths import REPO
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.inventory.providers import driver_for
-from primetime.inventory.records import member_record
 from primetime.rolespec.datanode_lists import EXCLUDE
 from primetime.shows.flow import firing_alerts
 from primetime.topology import load
@@ -26,13 +25,12 @@ from tests.support.docs.documented import fenced
 from tests.support.hosts import interruptions
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.edits import Document
-from tests.support.hosts.steady_phones import sending
-from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
+from tests.support.hosts.steady_phones import require_stored, sending
+from tests.support.waiting import CLUSTER_S, wait_for
 
 pytestmark = pytest.mark.release
 
 SHOW, TALLY = "quiz", "tally:quiz:growth"
-MEMBERS = ("zookeeper", "hdfs/journalnode")
 
 
 def documented(page: str, part: str) -> Document:
@@ -64,20 +62,10 @@ def phones(cluster: Edited) -> Iterator[set[str]]:
     file.write_text("\n".join(acknowledged))
 
 
-def require_stored(cluster: Edited, acknowledged: set[str]) -> None:
-    ids = set(acknowledged)
-
-    def stored() -> set[str]:
-        return {json.loads(line)["id"] for line in cluster.run("events", SHOW, check=False).stdout.splitlines()}
-
-    wait_for(lambda: ids <= stored(), "every acknowledged event is stored", CLUSTER_S, LostEvent)
-    print(f"all {len(ids)} acknowledged events are stored")
-
-
 def require_new_events_stored(cluster: Edited, acknowledged: set[str]) -> None:
     before = len(acknowledged)
     wait_for(lambda: len(acknowledged) > before + 10, "further events are acknowledged")
-    require_stored(cluster, acknowledged)
+    require_stored(cluster, acknowledged, SHOW)
 
 
 def count_copies_of_open_logs(cluster: Edited) -> set[int]:
@@ -133,7 +121,7 @@ def require_health(cluster: Edited) -> None:
 
 def test_the_small_cluster_has_events_and_counts(cluster: Edited, phones: set[str]) -> None:
     client_of(live(load(str(cluster.topology)))).hincrby(TALLY, "a", 1000)
-    require_stored(cluster, phones)
+    require_stored(cluster, phones, SHOW)
 
 
 def test_a_second_datanode_gives_the_open_logs_two_copies(cluster: Edited, phones: set[str]) -> None:
@@ -142,7 +130,7 @@ def test_a_second_datanode_gives_the_open_logs_two_copies(cluster: Edited, phone
     cluster.run("converge")
     assert count_copies_of_open_logs(cluster) == {2}
     assert cluster.json("converge")["changes"] == []
-    require_stored(cluster, phones)
+    require_stored(cluster, phones, SHOW)
 
 
 def test_a_datanode_that_is_kept_after_ctrl_c_has_its_copies_again(cluster: Edited, phones: set[str]) -> None:
@@ -206,24 +194,11 @@ def test_one_edit_leads_to_the_recommended_roles(cluster: Edited, phones: set[st
     assert interruptions.open_steps(cluster) == []
     assert cluster.ssh("store-1", "cat /var/lib/zookeeper/myid") == "1\n"
     assert counted(cluster) == 1000
-    require_stored(cluster, phones)
+    require_stored(cluster, phones, SHOW)
 
 
 def test_the_first_redis_host_leaves(cluster: Edited) -> None:
     follow(cluster, edit(cluster, cache=None), "not declared: cache-1")
-
-
-def test_a_new_datanode_takes_over_the_members_of_the_first_host(cluster: Edited) -> None:
-    plan, first = edit(cluster, store=None, data=recommended("store", 3, 1792)), recommended("store", 1, 2816)
-    edit(cluster, store=first | {"roles": [role for role in first["roles"] if role not in MEMBERS]})
-    advice = f"edit 1 of 2: keep store-1 declared, with {' and '.join(MEMBERS)} only on other hosts"
-    follow(cluster, plan, advice)
-    assert member_record.read(load(str(cluster.topology))).ids == {"data-1": 2, "data-2": 3, "data-3": 4}
-
-
-def test_the_first_host_leaves_with_its_datanode(cluster: Edited) -> None:
-    follow(cluster, edit(cluster, store=None), "not declared: store-1")
-    cluster.run("converge")
 
 
 def test_nothing_is_left_from_the_changes(cluster: Edited) -> None:
@@ -238,10 +213,3 @@ def test_a_host_is_destroyed_with_its_disk(cluster: Edited, phones: set[str]) ->
     driver.destroy_node(next(node for node in driver.list_nodes() if node.name == "data-1"))
     require_new_events_stored(cluster, phones)
     assert "is HEALTHY" in cluster.ssh("master-1", "hdfs fsck /")
-
-
-def test_a_new_host_takes_its_place(cluster: Edited, phones: set[str]) -> None:
-    cluster.run("up", "--yes")
-    cluster.run("converge")
-    require_health(cluster)
-    require_stored(cluster, phones)

@@ -1,8 +1,8 @@
 """From `init --ec2` to the topology of docs/run/first-show.md by changes to the running cluster, a show, and `down`.
 
 The tests type the commands of that page and of docs/hosts/ec2.md, with exactly the exported policy, and depend on their
-order. Instead of waiting, they start the timers' jobs. At the end, the show is moved and overruns, and the cluster
-parks and wakes.
+order. Instead of waiting, they start the timers' jobs. A collector dies while it drains, and another one is rolled. At
+the end, the show is moved and overruns, and the cluster parks and wakes.
 """
 
 import json
@@ -16,18 +16,21 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from primetime.core.paths import REPO
+from primetime.drivers.aws.drain_hook import DRAIN
 from tests.support import counter_role
+from tests.support.checkouts import requirement_of_checkout
 from tests.support.docs.documented import block_with
 from tests.support.docs.first_show_page import APPLY, PAGE
-from tests.support.first_show.ec2_team import AUDIENCE, DOMAIN, Team, ec2_team, shrink
+from tests.support.first_show.ec2_team import AUDIENCE, DOMAIN, Team, ec2_team, run_with_mirrors, shrink
 from tests.support.first_show.steps import CLOSE, OPEN, POLLS, PROJECT, RESULT, SHOW, SITE, editing, move_show
+from tests.support.simulated_ec2.account import FILL_CACHE
 from tests.support.simulated_ec2.network import BALANCER
-from tests.support.simulated_ec2.walk import FILL_CACHE
 from tests.support.waiting import CLUSTER_S, LostEvent, wait_for
 
 pytestmark = [pytest.mark.release, pytest.mark.needs("node"), pytest.mark.random_order(disabled=True)]
 
 REHEARSED = 10_000
+SPOOL = "/var/spool/primetime"
 REACHES = "timeout 3 bash -c '</dev/tcp/{}/{}' 2>/dev/null && echo open || echo closed"
 ON_AIR = "primetime up --yes --during-show"
 STARTS = "systemctl show -P InvocationID primetime-{collector,shipper,guard,redis,hbase-regionserver,prometheus}"
@@ -57,7 +60,7 @@ def run_job(team: Team, node: str, job: str) -> str:
 
 
 def fill_cache(team: Team) -> None:
-    team.run_with_mirrors(f"PYTHONPATH={REPO} {sys.executable} -BPc '{FILL_CACHE}'")
+    run_with_mirrors(team.first, f"PYTHONPATH={REPO} {sys.executable} -BPc '{FILL_CACHE}'")
 
 
 def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
@@ -66,6 +69,7 @@ def test_the_topology_of_init_runs_with_a_role_of_the_team(team: Team) -> None:
     team.first.exported.update([team.line("export PRIMETIME").removeprefix("export ").split("=")])
     counter_role.add(team.first.project)
     team.first.run("git init --quiet -b main", "primetime init --ci github")
+    (team.first.project / "ci" / "requirements.txt").write_text(f"{requirement_of_checkout()}\n")
     with editing(team.first) as topology:
         shrink(topology)
         topology["groups"]["collector"]["roles"].append("counter")
@@ -126,7 +130,7 @@ def test_the_checks_of_the_page_end_with_a_go(team: Team) -> None:
     )
     for line in checks:
         team.first.run(line)
-    team.run_with_mirrors(restore)
+    run_with_mirrors(team.first, restore)
     run_job(team, "store-1", "backup")  # the monitoring learns of the restore test from its next run
     team.type("show calendar")
     result = team.first.json(ready)
@@ -163,21 +167,40 @@ def test_the_new_member_equals_the_changed_one(team: Team) -> None:
     assert [line["check"] for line in checks if line["state"] != "passed"] == ["alert", "web", "app"]
 
 
-def test_the_final_result_has_every_vote_that_was_sent_during_a_scale_in(team: Team) -> None:
-    """The guards keep both collectors for the poll, so the account's administrator lets one of them go."""
+def test_the_guards_keep_both_collectors_for_an_open_poll(team: Team) -> None:
     team.first.run(f"{OPEN} --keep-votes")  # the show is days away
     team.vote(100)
     for member in team.aws.members():
-        team.aws.shell(member, """grep -rqa '"poll":"final"' /var/spool/primetime""")
+        team.aws.shell(member, f"""grep -rqa '"poll":"final"' {SPOOL}""")
     wait_for(lambda: team.vote(10) or all(team.aws.members().values()), "both collectors are protected", CLUSTER_S)
     with ThreadPoolExecutor(1) as pool:
         scaling = pool.submit(team.first.run, team.line("scale collector 2").replace("2", "1 --during-show"))
         wait_for(lambda: team.vote(10) or scaling.done(), "scale has ended", CLUSTER_S)
     assert "1 further host stays" in scaling.result()
-    leaving, _ = team.aws.members()
-    team.lift_protection(leaving)
-    wait_for(lambda: team.vote(50) or len(team.aws.members()) == 1, "a collector has left", 2 * CLUSTER_S)
+
+
+def test_a_collector_dies_while_it_drains_and_the_other_adopts_its_spool(team: Team) -> None:
+    """The account's administrator lets the newer one go. Its shipper is stopped, so that its drain has a middle."""
+    aws = team.aws
+    staying, dying = aws.members()
+    aws.shell(dying, "systemctl stop primetime-shipper")
+    first = len(team.votes)
+    team.vote(100)
+    spool = aws.shell(dying, f"cd {SPOOL}; cat $(cat spool.ulid)* | tr -cd '[:print:]'")
+    assert any(vote["user"] in spool for vote in team.votes[first:]), "no vote waits in its spool"
+    team.lift_protection(dying)
+    wait_for(lambda: dying in aws.hooks.heartbeats, "it asks for time", CLUSTER_S)
+    wait_for(lambda: "draining" in aws.shell(dying, "ls /run/primetime-collector").split(), "it drains", CLUSTER_S)
     team.vote(50)
+    assert team.count_spools() == 2 and (dying, DRAIN.name, "CONTINUE") not in aws.hooks.completed
+    aws.driver.ex_kill(aws.hosts[dying])
+    aws.hooks.die(team.group()["AutoScalingGroupName"], dying)
+    team.vote(50)
+    wait_for(lambda: team.count_spools() == 1, "its spool is shipped and deleted", 2 * CLUSTER_S, LostEvent)
+    assert aws.shell(staying, f"ls {SPOOL}-adopted") == ""
+
+
+def test_the_final_result_has_every_vote(team: Team) -> None:
     team.first.run(CLOSE)
     result = team.first.json(RESULT)
     counted = Counter(vote["choice"] for vote in team.votes if vote["has_token"])
@@ -192,6 +215,15 @@ def test_the_morning_after_has_the_events_from_before_and_after_the_changes(team
     assert "Nothing is missing" in (team.first.project / "quiz.html").read_text()
     events = REHEARSED + len(team.votes)
     assert (team.result("archive")["events"], team.result("backup")["events"]) == (events, events + AUDIENCE)
+
+
+def test_a_roll_under_traffic_drains_the_old_member_and_refuses_no_event(team: Team) -> None:
+    [old] = team.aws.members()
+    team.aws.wait_for_guards()
+    _, answers = team.run_under_traffic("primetime roll collector --yes")
+    assert all(answers) and (old, DRAIN.name, "CONTINUE") in team.aws.hooks.completed
+    wait_for(lambda: len(team.aws.members()) == team.count_spools() == 1, "its spool is deleted", CLUSTER_S)
+    wait_for(lambda: team.ids <= team.stored_ids(), "every acknowledged id is stored", CLUSTER_S, error=LostEvent)
 
 
 def test_a_show_that_is_moved_forward_gets_its_collectors_without_a_restart(team: Team) -> None:
@@ -226,9 +258,12 @@ def test_a_frozen_show_keeps_its_collectors_beyond_its_overrun(team: Team) -> No
     with editing(team.first) as topology:
         move_show(topology, -timedelta(hours=3))
     _, answers = team.run_under_traffic(ON_AIR)
-    assert all(answers) and (set(team.aws.members()), team.group_size()) == (members, len(members))
+    assert all(answers) and (set(team.aws.members()), team.group()["DesiredCapacity"]) == (members, len(members))
     team.first.run("primetime show freeze --end")
     wait_for(lambda: team.send() and len(team.aws.members()) == 1, "the show's collectors have left", 2 * CLUSTER_S)
+    for member in members - team.aws.members().keys():
+        assert (member, DRAIN.name, "CONTINUE") in team.aws.hooks.completed
+    wait_for(lambda: team.count_spools() == 1, "their spools are deleted", CLUSTER_S)
 
 
 def test_parking_is_refused_while_an_event_is_not_stored(team: Team) -> None:
@@ -257,7 +292,7 @@ def test_the_cluster_parks_under_traffic_with_its_data_protected(team: Team) -> 
     assert (team.aws.members(), len(team.aws.stopped)) == ({}, 2)
     assert len(team.first.json("primetime backup list")["backups"]) > backups and "took a backup" in output
     assert "is parked" in team.first.run("primetime status", code=3)
-    assert "no changes" in team.run_github_job("plan") and "is parked: 0 changes" in team.run_github_job("apply")
+    assert "no changes" in team.first.run("primetime plan")
 
 
 def test_the_cluster_wakes_at_new_addresses_with_every_id(team: Team) -> None:

@@ -1,12 +1,11 @@
 """A topology on EC2 starts with `up` alone: its simulated instances are real hosts that configure themselves.
 
 Each one configures itself from its user-data and verifies its own roles. Only the AWS endpoint is different from
-production.
+production. These cases need no store. test_first_show_on_ec2.py has those with one.
 """
 
 import json
 import re
-import subprocess
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
@@ -20,24 +19,21 @@ from primetime.drivers.aws.tags import NEW, OWNER
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.ec2.hosts import live
-from primetime.providers.ec2.resources.lookup import find
 from primetime.topology import load
 from primetime.topology.ec2 import names as ec2_names
-from roles.hbase.settings import HbaseThrift
 from tests.support.aws.moto_server import REGION
-from tests.support.hbase.gateway import GatewayServer
 from tests.support.hosts.nspawn_hosts import ssh
 from tests.support.hosts.predictions import mispredicted
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.hooks import ENDING, SERVING
-from tests.support.simulated_ec2.instances import PIN, simulated_ec2
+from tests.support.simulated_ec2.instances import simulated_ec2
 from tests.support.waiting import stretch
 
 pytestmark = pytest.mark.release
 
 NAME = "test-simec2"
 GROUP = f"{NAME}-collector"
-IMAGE, PINNED, OPEN = "ami-0123456789abcdef0", "ami-00000000000000bad", "ami-0000000000000dead"
+IMAGE, OPEN = "ami-0123456789abcdef0", "ami-0000000000000dead"
 IDENTITY = ("/etc/machine-id", "/etc/ssh/ssh_host_ed25519_key.pub")
 SERVER = "systemd-run --unit others-server python3 -m http.server 9999"  # what an image has, and should not
 EVENT = {"id": "01JDFG0000000000000000000A", "show": "rehearsal", "pos_ms": 1, "user": "u", "type": "vote"}
@@ -126,15 +122,6 @@ def test_a_machine_of_a_fixed_group_configures_itself_too(cluster: Cluster) -> N
     assert ssh(cluster.aws.hosts[cache], "systemctl is-active primetime-redis").stdout.strip() == "active"
 
 
-def test_this_machine_can_find_reach_and_verify_them(cluster: Cluster) -> None:
-    members = {f"collector-{instance}": instance for instance in cluster.members()}
-    assert {node["name"] for node in cluster.cli.json("status")["nodes"]} == {"cache-1", *members}
-    for name, instance in members.items():
-        assert cluster.cli.ssh(name, "cat", "/etc/hostname").strip() == instance
-    assert [cluster.cli.json("converge")[field] for field in ("failed", "changes")] == [[], []]
-    assert cluster.cli.json("verify")["failed"] == []
-
-
 def test_a_host_renews_its_dhcp_lease_through_its_firewall(cluster: Cluster) -> None:
     cache, renewals = cluster.machine("cache-1"), cluster.aws.dhcp.renewals
     before = renewals[cache]
@@ -160,15 +147,7 @@ def test_old_package_lists_are_refreshed_for_a_missing_package_only(cluster: Clu
     assert cluster.aws.shell(cache, "dpkg-query -W -f '${db:Status-Status}' nftables") == "installed"
 
 
-def test_a_further_member_configures_itself_and_serves(cluster: Cluster) -> None:
-    cluster.cli.run("scale", "collector", "2")
-    assert list(cluster.members().values()) == ["InService", "InService"]
-    every = live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http")
-    assert [posted(address, port) for address, port in every] == [204, 204]
-
-
 def test_a_member_with_waiting_events_is_protected_and_down_refuses(cluster: Cluster) -> None:
-    cluster.cli.run("scale", "collector", "2")
     for address, port in live.inventory(cluster.topology, cluster.services).every_endpoint("collector", "http"):
         assert posted(address, port) == 204
     cluster.wait_until(
@@ -177,56 +156,6 @@ def test_a_member_with_waiting_events_is_protected_and_down_refuses(cluster: Clu
     )
     refused = cluster.cli.run("down", "--yes", check=False)
     assert (refused.returncode, "has spools with events that are not stored yet" in refused.stderr) == (1, True)
-
-
-def test_a_terminating_member_drains_and_waits_until_its_spool_is_empty(cluster: Cluster) -> None:
-    cluster.cli.run("scale", "collector", "2")
-    going, staying = cluster.serving()
-    cluster.services.scaling.ex_terminate_member(going, shrink=True)
-    cluster.wait_until(lambda: going in cluster.aws.hooks.heartbeats, f"{going} asks for no time")
-    targets = find(cluster.services, NAME)["target-group", "collector"].id
-    cluster.wait_until(
-        lambda: going not in cluster.services.balancing.ex_target_health(targets), f"{going} has not left its balancer"
-    )
-    found = {each.id: each.address for each in live.machines(cluster.services, cluster.topology)}
-    cluster.wait_until(lambda: posted(found[going], 8080) == 503, f"{going} does not drain")
-    assert posted(found[staying], 8080) == 204
-    assert cluster.members() == {going: "Terminating:Wait", staying: "InService"}
-
-
-@contextmanager
-def stored_at(cluster: Cluster, instance: str) -> Iterator[GatewayServer]:
-    """An HBase for the shippers of one host, which look for it on the host itself."""
-    gateway = GatewayServer()
-    gateway.start()
-    node, region = cluster.aws.hosts[instance], gateway.regionserver.port
-    ways = [f"{HbaseThrift.port}:127.0.0.1:{gateway.port}", f"{region}:127.0.0.1:{region}"]
-    words = [word for way in ways for word in ("-R", f"127.0.0.1:{way}")]
-    words += ["-o", "ControlPath=none", "-o", "ExitOnForwardFailure=yes"]  # a shared connection would keep the ways
-    through = subprocess.Popen(["ssh", "-F", node.extra["ssh_config"], "-N", *words, node.name])
-    try:
-        yield gateway
-    finally:
-        through.terminate()
-        through.wait()
-
-
-def test_another_member_ships_the_spool_of_one_that_died(cluster: Cluster) -> None:
-    cluster.cli.run("scale", "collector", "2")
-    dying, surviving = cluster.serving()
-    found = {each.id: each for each in live.machines(cluster.services, cluster.topology)}
-    assert posted(found[dying].address, 8080) == 204
-    spool = found[dying].spool
-    cluster.aws.hooks.die(GROUP, dying)
-    named = cluster.cli.json("status")["spools"]
-    assert len([each for each in named if spool in each]) == 1
-    with stored_at(cluster, surviving) as gateway:
-        cluster.wait_until(
-            lambda: spool not in cluster.spools(), lambda: f"not shipped: {cluster.guard_log(surviving)}"
-        )
-        assert EVENT["id"] in {json.loads(each)["id"] for each in gateway.events()}
-    assert [each for each in cluster.cli.json("status")["spools"] if spool in each] == []
-    assert ssh(cluster.aws.hosts[surviving], "ls /var/spool/primetime-adopted").stdout == ""
 
 
 def test_a_spool_can_be_adopted_by_hand(cluster: Cluster) -> None:
@@ -266,29 +195,6 @@ def abandoned(cluster: Cluster) -> list[str]:
     return [instance for instance, hook, result in completed if (hook, result) == ("configure", "ABANDON")]
 
 
-def test_new_members_whose_converge_fails_never_serve_and_the_reason_is_shown(cluster: Cluster) -> None:
-    cluster.aws.put_in[PINNED] = PIN
-    with untouched(cluster) as before:
-        wanted, earlier = len(before) + 1, abandoned(cluster)
-        cluster.declare(of_image(PINNED))
-        try:
-            failed = cluster.cli.run("scale", "collector", str(wanted), check=False)
-            newcomers = [each for each in abandoned(cluster) if each not in earlier]
-            status = cluster.cli.json("status", check=False)
-            log = cluster.cli.run("status", "--log", newcomers[0]).stdout
-        finally:
-            cluster.declare(TOPOLOGY)  # waits until as many serve as are wanted
-        assert (failed.returncode, len(newcomers)) == (1, 2)
-        why = "Collector | Install nginx and its Lua module failed"
-        for message in (failed.stderr.splitlines()[-1], *status["lacking"]):
-            assert f"collector-{newcomers[-1]} failed its checks and was terminated" in message and why in message
-            assert f"--log {newcomers[-1]} shows its log" in message
-        assert why in log and "launch: ABANDON" in log
-        assert not {(each, "configure", "CONTINUE") for each in newcomers} & set(cluster.aws.hooks.completed)
-        assert len(cluster.serving()) == wanted
-    terminate_newcomers(cluster, before)
-
-
 def test_a_new_member_that_fails_its_checks_never_serves(cluster: Cluster) -> None:
     cluster.aws.put_in[OPEN] = SERVER
     with untouched(cluster) as before:
@@ -298,9 +204,12 @@ def test_a_new_member_that_fails_its_checks_never_serves(cluster: Cluster) -> No
             cluster.cli.run("scale", "collector", str(len(before) + 1), "--no-wait")
             cluster.wait_until(lambda: len(abandoned(cluster)) > len(earlier), "nobody is given up")
             [message] = cluster.cli.json("status", check=False)["lacking"]
+            newcomer = abandoned(cluster)[len(earlier)]
+            log = cluster.cli.run("status", "--log", newcomer).stdout
         finally:
             cluster.declare(TOPOLOGY)
-        assert "a process listens on 9999 (tcp)" in message
+        assert all("a process listens on 9999 (tcp)" in text for text in (message, log)) and "launch: ABANDON" in log
+        assert (newcomer, "configure", "CONTINUE") not in cluster.aws.hooks.completed
         assert len(cluster.serving()) == len(before) + 1
     terminate_newcomers(cluster, before)
 

@@ -1,7 +1,6 @@
 """Other revisions of the repository, and this one with a change, in folders of their own."""
 
 import subprocess
-import sys
 from pathlib import Path
 
 from primetime.core.paths import REPO
@@ -37,10 +36,9 @@ def checkout(folder: Path, revision: str = "HEAD") -> Path:
     return folder
 
 
-def build_first_image(clone: Path) -> None:
-    """Build the image of version 0.1.0 in its clone. Its own clean-up would fail on the records of newer hosts."""
-    program = "from primetime.drivers.nspawn import images; images._prune = lambda _: None; images.ensure('bookworm')"
-    subprocess.run([sys.executable, "-c", program], cwd=clone, check=True)
+def requirement_of_checkout() -> str:
+    """A pipeline's line for this commit. `init --ci` names the origin, which may lack it."""
+    return f"primetime @ git+{REPO.as_uri()}@{git('rev-parse', 'HEAD')}"
 
 
 def git(*words: str, check: bool = True) -> str:

@@ -14,7 +14,7 @@ from tests.support.aws.bucket_server import bucket_server
 from tests.support.suite.capabilities import require
 from tests.support.waiting import wait_for
 
-S3 = "198.51.100.24"  # an address of this machine outside the cluster's network
+S3 = "203.0.113.224"  # this machine gets it for the tests, because the bucket must be outside the cluster's network
 WHOLE_S = 600
 
 

@@ -1,7 +1,6 @@
 """The last release's events, results, warehouse, archives, backups and project stay whole after the upgrade."""
 
 import json
-import re
 
 import pytest
 
@@ -11,7 +10,7 @@ from tests.conftest import Cli
 from tests.fault.ha import released
 from tests.fault.ha.conftest import Upgrade
 from tests.fault.ha.released import MASTERS, OLD_SHOW, archive_folder, project_folder, stored_events
-from tests.support.checkouts import git
+from tests.support.checkouts import requirement_of_checkout
 from tests.support.first_show.steps import POLL
 from tests.support.hosts.lost_tables import empty_tables_command
 from tests.support.projects import Project
@@ -111,9 +110,7 @@ def test_its_role_drills_and_pipeline_work_with_only_a_new_commit_in_its_require
     now, project = upgrade.now, project_of(upgrade.now)
     edited = project.git("diff", "--name-only", "HEAD").split()
     assert set(edited) <= {"app/version", released.TOPOLOGY}  # by the other tests
-    requirements = (project.folder / "ci" / "requirements.txt").read_text()
-    source = f"primetime @ git+{REPO.as_uri()}@{git('rev-parse', 'HEAD')}"
-    project.write("ci/requirements.txt", re.sub(r"(?m)^primetime @ .*", source, requirements))
+    project.write("ci/requirements.txt", f"{requirement_of_checkout()}\n")
     project.commit()
     project.shell("ci/run install; ci/run check; ci/run list; ci/run plan; ci/run apply; ci/run drift")
     assert json.loads((project.folder / "ci/out/plan/converge.json").read_text())["operations"] == []

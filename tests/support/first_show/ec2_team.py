@@ -14,22 +14,28 @@ from typing import Any
 
 import yaml
 
+from primetime.drivers.aws import tags
 from tests.support.aws.moto_server import REGION
 from tests.support.docs import ec2_page
 from tests.support.docs import first_show_page as page
 from tests.support.first_show import steps
 from tests.support.monitoring import channels as stand_in
-from tests.support.projects import Project
 from tests.support.simulated_ec2 import network, sizes
+from tests.support.simulated_ec2.account import simulated_account
 from tests.support.simulated_ec2.instances import SimulatedEc2
-from tests.support.simulated_ec2.walk import simulated_account
 from tests.support.team import new_key
 from tests.support.viewers import viewer
 from tests.support.workstation import Workstation
 
 DOMAIN, BUCKET, CALLER = "show.test", "company-backups", "team"
 AUDIENCE = 2000
-_NEED_A_MIRROR = ("ci/run packages", "ci/run install")  # runners have this checkout's primetime instead
+_PACKAGES = "ci/run packages"
+_NEED_A_MIRROR = (_PACKAGES, "ci/run install")
+# The runner's own disk, so that apt does not change this machine.
+_OWN_DISK = """for folder in etc usr var; do
+    own=~/.disk/$folder; mkdir -p $own/upper $own/work
+    mount -t overlay -o lowerdir=/$folder,upperdir=$own/upper,workdir=$own/work disk /$folder
+done"""
 
 
 @dataclass
@@ -75,14 +81,6 @@ class Team:
     def type_with_secrets(self, lines: Sequence[str]) -> str:
         return steps.type_with_secrets(self.first, lines, steps.given_secrets(self.alerts_url), self.folder)
 
-    def run_with_mirrors(self, line: str) -> str:
-        """Run a command in this machine's network: the simulated internet has no package mirrors."""
-        outside, self.first.enter = self.first.enter, ()
-        try:
-            return self.first.run(line)
-        finally:
-            self.first.enter = outside
-
     def grant_policy(self) -> None:
         """Replace the team's permissions by those that its topology needs now."""
         self.first.run(self._export_policy)
@@ -121,15 +119,14 @@ class Team:
             if action == "actions/checkout":
                 depth = inputs.get("fetch-depth", 1)  # the default in its action.yml
                 runner.run(f"git clone --quiet {f'--depth {depth}' if depth else ''} file://{self.first.project}")
-                Project(runner.project, runner.project).link_steps()
             elif action == "actions/upload-artifact":
                 shutil.rmtree(artifact, ignore_errors=True)
                 shutil.copytree(runner.project / inputs["path"], artifact)
             elif action == "actions/download-artifact":
                 shutil.copytree(artifact, runner.project / inputs["path"])
-            elif action != "aws-actions/configure-aws-credentials" and step["run"] not in _NEED_A_MIRROR:
+            elif action != "aws-actions/configure-aws-credentials":  # the runner has the team's login
                 runner.exported = given | {variable: values[text] for variable, text in step.get("env", {}).items()}
-                output += runner.run(step["run"])
+                output += run_step(runner, step["run"])
         return output
 
     def vote(self, count: int) -> None:
@@ -156,17 +153,36 @@ class Team:
         lines = self.first.run(f"primetime events {steps.SHOW} 2>/dev/null").splitlines()
         return {json.loads(line)["id"] for line in lines}
 
-    def group_size(self) -> int:
+    def group(self) -> dict[str, Any]:
         [group] = self.aws.client("autoscaling").describe_auto_scaling_groups()["AutoScalingGroups"]
-        return group["DesiredCapacity"]
+        return group
+
+    def count_spools(self) -> int:
+        """The collectors' volumes that AWS has."""
+        of_collectors = [{"Name": f"tag:{tags.NAME}", "Values": ["collector"]}]
+        volumes = self.aws.client("ec2").describe_volumes(Filters=of_collectors)["Volumes"]
+        return sum(volume["VolumeId"] in self.aws.volumes.devices for volume in volumes)
 
     def lift_protection(self, member: str) -> None:
         """Let the group scale in by this member, as the account's administrator."""
-        scaling = self.aws.client("autoscaling")
-        [group] = scaling.describe_auto_scaling_groups()["AutoScalingGroups"]
-        scaling.set_instance_protection(
-            AutoScalingGroupName=group["AutoScalingGroupName"], InstanceIds=[member], ProtectedFromScaleIn=False
+        self.aws.client("autoscaling").set_instance_protection(
+            AutoScalingGroupName=self.group()["AutoScalingGroupName"], InstanceIds=[member], ProtectedFromScaleIn=False
         )
+
+
+def run_with_mirrors(machine: Workstation, *lines: str) -> str:
+    """Run commands in this machine's network: the simulated internet has no package mirrors."""
+    outside, machine.enter = machine.enter, ()
+    try:
+        return machine.run(*lines)
+    finally:
+        machine.enter = outside
+
+
+def run_step(runner: Workstation, line: str) -> str:
+    if line == _PACKAGES:
+        return run_with_mirrors(runner, _OWN_DISK, line)
+    return run_with_mirrors(runner, line) if line in _NEED_A_MIRROR else runner.run(line)
 
 
 def shrink(topology: dict[str, Any]) -> None:

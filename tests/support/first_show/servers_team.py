@@ -105,10 +105,6 @@ class Team:
         name = "NameNode,name=NameNodeStatus"
         return {node: self._read_bean(node, HdfsNamenode.http_port, name).get("State", "") for node in nodes}
 
-    def count_datanodes(self) -> int:
-        state = self._read_bean(MASTERS[0], HdfsNamenode.http_port, "NameNode,name=FSNamesystemState")
-        return state.get("NumLiveDataNodes", 0)
-
     def count_regions(self, node: str) -> int:
         return self._read_bean(node, HbaseRegionserver.http_port, "HBase,name=RegionServer,sub=Server")["regionCount"]
 
@@ -128,8 +124,8 @@ def own_commands(path: str, part: str) -> list[str]:
 
 
 def shrink(groups: dict[str, Any]) -> None:
-    """Keep one collector, one host of the store and the monitoring host, which takes Redis."""
-    del groups["master"]
+    """Keep one host of each group. The monitoring host takes Redis, and the master's becomes a warehouse."""
+    groups["warehouse"] = groups.pop("master") | {"roles": ["warehouse"]}
     for group in groups.values():
         del group["hosts"][1:]
     groups["store"]["roles"].remove("hdfs/journalnode")

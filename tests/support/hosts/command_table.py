@@ -1,4 +1,4 @@
-"""The expected result of every command while hosts of `complete_cluster` are down, or why it is exempt."""
+"""The expected result of every command while hosts of tests/fault/ha are down, or why it is exempt."""
 
 from typing import NamedTuple
 

@@ -16,10 +16,7 @@ DEMO = "demo"  # the series of all tests with this fixture
 SERIES = {
     "vms": shards.BEFORE_A_RELEASE["vms"],
     # Two cores carry only one cluster with three hosts of the store.
-    "ha": (
-        *("cluster/test_edits.py", "cluster/test_host_down.py", "cluster/test_long_evening.py"),
-        *("fault/ha/*", "fault/test_growth.py", "*/test_first_show_on_servers.py"),
-    ),
+    "ha": ("fault/ha/*", "fault/test_growth.py", "*/test_first_show_on_servers.py"),
     DEMO: (),
     # The others share a cluster, or names and addresses.
     "ec2": (

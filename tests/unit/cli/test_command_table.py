@@ -1,4 +1,4 @@
-"""No command is left out of the test with hosts that are down (tests/cluster/test_host_down.py)."""
+"""No command is left out of the test with hosts that are down (tests/fault/ha/test_hosts_down.py)."""
 
 import shlex
 

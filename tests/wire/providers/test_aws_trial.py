@@ -1,4 +1,4 @@
-"""`test --aws` creates nothing without --yes, and leaves nothing. tests/machine/test_ec2_walk.py runs all its steps."""
+"""`test --aws` creates nothing without --yes, and leaves nothing. tests/machine/test_trial_on_ec2.py runs all steps."""
 
 import json
 import os
