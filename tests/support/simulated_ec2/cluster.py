@@ -70,11 +70,6 @@ class Cluster:
             assert time.monotonic() < until, otherwise if isinstance(otherwise, str) else otherwise()
             time.sleep(0.2)
 
-    def guard_log(self, instance: str) -> str:
-        """The actions and requests of an instance's guard."""
-        units = "-u primetime-guard -u primetime-adopt.service -u 'primetime-shipper@*'"
-        return self.aws.shell(instance, f"journalctl --no-pager -o cat {units} | tail -n 40")
-
     def spools(self) -> list[str]:
         """The volumes of the collectors."""
         owned = [{"Name": f"tag:{OWNER}", "Values": [self.topology.name]}]

@@ -59,8 +59,6 @@ from tests.support.waiting import CLUSTER_S, wait_for
 
 LOOKS_S, USER_DATA_S, MAX_FAILURES = 1.0, 3600.0, 30
 ROOT_DEVICES = ("/dev/xvda", "/dev/sda1")  # Debian's, and one that moto adds
-# for an image in which nginx cannot be installed
-PIN = "printf 'Package: nginx*\\nPin: release *\\nPin-Priority: -1\\n' > /etc/apt/preferences.d/no-nginx"
 _PRICE = {"terms": {"OnDemand": {"a": {"priceDimensions": {"a": {"pricePerUnit": {"USD": "0.1"}}}}}}}
 _ANSWERS = {  # of services that moto lacks
     "GetServiceQuota": {"Quota": {"Value": 640}},
