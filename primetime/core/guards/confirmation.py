@@ -36,7 +36,7 @@ _ask: Callable[[str], str] | None = None
 _confirmed: set[str] = set()
 _has_yes: ContextVar[bool | None] = ContextVar("has_yes", default=False)
 _accepted: ContextVar[Collection[str] | None] = ContextVar("accepted", default=())
-_asks_elsewhere: ContextVar[Callable[[str], bool] | None] = ContextVar("asks_elsewhere", default=None)
+_asks_elsewhere: ContextVar[Callable[[str, str], bool] | None] = ContextVar("asks_elsewhere", default=None)
 
 
 def ask_with(ask: Callable[[str], str] | None) -> None:
@@ -71,8 +71,8 @@ def accepting(answers: Collection[str] | None) -> Iterator[None]:
 
 
 @contextmanager
-def asking(is_confirmed: Callable[[str], bool]) -> Iterator[None]:
-    """Put this thread's questions to another person than the one at the terminal. The function gets each problem."""
+def asking(is_confirmed: Callable[[str, str], bool]) -> Iterator[None]:
+    """Put this thread's questions to a person who is not at the terminal. The function gets problem and topic."""
     token = _asks_elsewhere.set(is_confirmed)
     try:
         yield
@@ -80,15 +80,16 @@ def asking(is_confirmed: Callable[[str], bool]) -> Iterator[None]:
         _asks_elsewhere.reset(token)
 
 
-def confirm(problem: str, hint: str, *, yes: bool = False, option: str = YES) -> None:
+def confirm(problem: str, hint: str, *, yes: bool = False, option: str = YES, topic: str = "") -> None:
     """Ask whether to go on. With `yes`, the operator has answered already, and only gets a warning.
 
     `hint` is the way to remove the cause. Any answer but yes raises NotConfirmed, and each question is asked once.
     Without a terminal, this raises Unanswered, which names `option`. The command's own `--yes` or `--accept` counts.
+    `topic` names the question for a page that asks it in its own words.
     """
     is_confirmed = _asks_elsewhere.get()
     if is_confirmed and not yes:
-        if not is_confirmed(problem):
+        if not is_confirmed(problem, topic):
             raise NotConfirmed(f"stopped, because {problem}", hint)
     elif yes or _is_answered(option):
         notices.send(f"warning: {problem}: {hint}")

@@ -67,10 +67,12 @@ def shipped_beyond(
     since_ms: int = 0,
     client: redis.Redis | None = None,
     later_ms: Mapping[str, int] | None = None,
+    commit_ms: int | None = None,
 ) -> ShippingCheck:
     """Run `check_shipped` once on a cluster's spools, including the volumes of lost members."""
     survey = partial(_survey, inventory)
-    commit_ms = longest_commit_ms(inventory)
+    if commit_ms is None:
+        commit_ms = longest_commit_ms(inventory)
     return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=commit_ms, later_ms=later_ms)
 
 

@@ -11,7 +11,7 @@ from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
 from primetime.core.records import identity
-from primetime.data.storage.polls.records import CLOSED, OPENED, Mark, Poll, Records
+from primetime.data.storage.polls.records import CLOSED, NEVER_MS, OPENED, Mark, Poll, Records
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.shows.polls.times import format_time
@@ -29,6 +29,7 @@ class Order:
     is_rehearsal: bool = False
     ends_ms: int = 0  # of a rehearsal, if its show has a time
     keeps_votes: bool = False  # from before the broadcast
+    undo_ms: int = 0  # of a closing that desks are to count: how long the result then stays a preview
 
 
 def describe(poll: Poll, now_ms: int, zone: tzinfo | None) -> str:
@@ -75,6 +76,14 @@ def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
         _require_close_after_open(poll, CLOSED, order)
         stores.save(_mark_records(stores, poll, CLOSED, order))
     return settle(stores, poll)
+
+
+def set_timer(stores: Stores, poll: Poll, opening: Order, lasts_ms: int, undo_ms: int) -> Poll:
+    """Set the closing of a round that this order has opened. A repeated order changes nothing."""
+    if not poll.opened or poll.opened.given_ms != opening.given_ms:
+        return poll
+    at_ms = min(poll.opened.at_ms + lasts_ms, opening.ends_ms or NEVER_MS)
+    return close_poll(stores, poll, replace(opening, at_ms=at_ms, is_stated=True, undo_ms=undo_ms))
 
 
 def open_again(stores: Stores, poll: Poll, spec: PollSpec, order: Order) -> Poll:
@@ -176,4 +185,6 @@ def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision:
     if kind == OPENED:
         purpose = {"rehearsal": order.is_rehearsal, "ends_ms": order.ends_ms, "keeps_votes": order.keeps_votes}
         mark = msgspec.structs.replace(mark, **purpose)
+    elif order.undo_ms:
+        mark = msgspec.structs.replace(mark, final_from_ms=order.at_ms + order.undo_ms)
     return poll.record(f"{kind}-{mark.at_ms}{f'-{revision}' if revision else ''}", mark)

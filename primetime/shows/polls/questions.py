@@ -29,6 +29,12 @@ KEEP_VOTES = "--keep-votes"
 DROP_VOTES = "--drop-votes"
 _NO_VOTES = plural(0, "vote")
 
+# The topics of the questions that an order at the desk can meet.
+OFF_AIR = "off_air"
+NEW_ROUND = "new_round"
+NEVER_OPENED = "never_opened"
+OUTSIDE_SHOW = "outside_show"
+
 
 @dataclass(frozen=True)
 class Question:
@@ -41,6 +47,7 @@ class Question:
     hint: str
     option: str
     undo_ms: int
+    topic: str = ""
 
 
 class LeftOut(NamedTuple):
@@ -123,6 +130,7 @@ def check_new_round(stores: Stores, poll: Poll, order: Order) -> Question | None
         "each --again ends the open round",
         YES if votes == _NO_VOTES else DROP_VOTES,
         poll.opened_ms,
+        NEW_ROUND,
     )
 
 
@@ -172,6 +180,7 @@ def check_stated_time(
         f"--at reads a time of day in {order.zone}",
         YES if votes == _NO_VOTES else option,
         present_ms,
+        OUTSIDE_SHOW,
     )
 
 

@@ -27,13 +27,18 @@ from primetime.shows.polls.times import format_time, utc
 LARGE_POLL_EVENTS = 250_000  # about 80 MB of a RegionServer's memory; fewer are not worth a file for each region
 AS_COUNTED = "--as-counted"
 REHEARSAL = "this round is a rehearsal"
+PREVIEW = "the closing can still be undone"
 
 
 class Circumstances(NamedTuple):
-    """The `doubts` about a round that its votes do not show. `read_spool` narrows those that concern one collector."""
+    """The `doubts` about a round that its votes do not show. `read_spool` narrows those that concern one collector.
+
+    The result of a preview is never recorded.
+    """
 
     doubts: Sequence[doubts.Doubt] = ()
     read_spool: receivers.ReadSpool | None = None
+    is_preview: bool = False
 
 
 @dataclass(frozen=True)
@@ -66,6 +71,11 @@ class Standing:
     @property
     def is_final(self) -> bool:
         return self.poll.is_final
+
+    @property
+    def is_preview(self) -> bool:
+        """Whether it is provisional only because its closing can still be undone."""
+        return self.verdict.reasons == (PREVIEW,)
 
     def to_json(self) -> dict[str, Any]:
         poll, tally = self.poll, self.tally
@@ -165,6 +175,8 @@ def record_result(
     objection = _why_times_are_wrong(stores, poll)
     if not (objection or as_counted):
         objection = _why_in_doubt(stores, poll, judgement, verdict.compared[1:], circumstances)
+    if circumstances.is_preview:
+        objection = objection or PREVIEW
     uncounted = count.unverified_voters, count.faulty
     if objection:
         verdict = Verdict.not_proved(objection, compared=verdict.compared)

@@ -110,7 +110,7 @@ def test_an_opening_without_hbase_has_live_counts_at_once(studio):
 
 def test_a_gap_in_the_live_counts_does_not_affect_the_result(studio, monkeypatch):
     vote(studio, "b", range(40))
-    monkeypatch.setattr(orders.live_counts, "follow_order", lambda *_: None)
+    monkeypatch.setattr(orders.live_count_update, "follow_order", lambda *_: None)
     studio.poll("open", "--at", utc(instant()))
     vote(studio, "a", range(5))
     studio.poll("close")

@@ -74,6 +74,7 @@ class Mark(msgspec.Struct, frozen=True):
     rehearsal: bool = False
     ends_ms: int = 0  # when a rehearsal gives way to the next round, if its show has a time
     keeps_votes: bool = False  # the opener has said that votes from before the broadcast count
+    final_from_ms: int = 0  # of a closing that desks are to count: until then, it can be undone
 
     @property
     def is_certain(self) -> bool:

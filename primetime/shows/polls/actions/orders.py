@@ -24,13 +24,13 @@ from primetime.inventory.model import Inventory
 from primetime.shows.polls import cluster_stores, doubts, lifecycle, questions, times
 from primetime.shows.polls.actions import live_count_update
 from primetime.shows.polls.actions.poll_results import ResultRequest
-from primetime.shows.polls.actions.poll_target import PollTarget, read_clocks
+from primetime.shows.polls.actions.poll_target import PollTarget, ask_collectors, read_clocks
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
 from primetime.shows.polls.exports.table import VoteTable
 from primetime.shows.polls.lifecycle import Order
-from primetime.shows.polls.questions import DROP_VOTES, KEEP_VOTES, Question
+from primetime.shows.polls.questions import DROP_VOTES, KEEP_VOTES, NEVER_OPENED, OFF_AIR, Question
 from primetime.shows.polls.results import Standing
-from primetime.shows.polls.stores import HBASE, REDIS, NoStore, Stores
+from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
 from primetime.workflows.guards.changing import changing
 
 Write = Callable[[Stores, Poll, Order], Poll]
@@ -44,7 +44,8 @@ class PollControl:
     """The actions on one poll. The arguments up to `number` are those of `PollTarget`.
 
     `yes` answers the questions about an order that move no vote. `keep_votes` answers those that let votes count, and
-    `drop_votes` those that leave votes out.
+    `drop_votes` those that leave votes out. With `undo_s`, a closing asks the desks to count the round, and to
+    record its result only after that time.
 
     An action passes its answer to `announce` as soon as that is recorded, and then does the work that can wait.
     """
@@ -60,10 +61,12 @@ class PollControl:
         yes: bool = False,
         keep_votes: bool = False,
         drop_votes: bool = False,
+        undo_s: float = 0,
     ) -> None:
         self._target = PollTarget(current, show, name, spec, number)
         self._topology = self._target.topology
         self._answers = {YES: yes, KEEP_VOTES: keep_votes, DROP_VOTES: drop_votes}
+        self._undo_ms = round(undo_s * 1000)
         self.zone = self._target.zone
 
     def open(
@@ -73,6 +76,7 @@ class PollControl:
         again: bool = False,
         rehearsal: bool | None = False,
         keep_round: bool = False,
+        lasts_s: int = 0,
         given_s: float | None = None,
         announce: Callable[[Poll], None] = _ignore,
     ) -> Poll:
@@ -80,7 +84,7 @@ class PollControl:
 
         If it is open and has votes, this asks whether to begin a new round, unless it is to `keep_round`. With a chosen
         round, `again` begins the one after it at most once, however often it is repeated. With `rehearsal=None`, the
-        operator is offered one before the broadcast.
+        operator is offered one before the broadcast. `lasts_s` also sets the closing, which needs HBase.
         """
         target = self._target
         given_s = given_s or time.monotonic()
@@ -125,7 +129,12 @@ class PollControl:
                 return lifecycle.keep_votes(stores, opened, order)
             return opened
 
-        with self._giving_order("open", at, given_s, select, prepare, ask, write) as (before, poll, order):
+        def write_with_timer(stores: Stores, poll: Poll, order: Order) -> Poll:
+            stores.require_hbase()
+            return lifecycle.set_timer(stores, write(stores, poll, order), order, lasts_s * 1000, self._undo_ms)
+
+        steps = select, prepare, ask, write_with_timer if lasts_s else write
+        with self._giving_order("open", at, given_s, *steps) as (before, poll, order):
             self._warn_of_opening(before, poll, order)
             announce(poll)
         return poll
@@ -137,7 +146,7 @@ class PollControl:
         if not problem:
             return bool(rehearsal)
         if not times.is_ahead(self._topology, self._target.show, now):
-            confirm(problem.message, problem.hint, yes=self._answers[YES])
+            confirm(problem.message, problem.hint, yes=self._answers[YES], topic=OFF_AIR)
             return bool(rehearsal)
         if rehearsal or self._answers[KEEP_VOTES]:
             return bool(rehearsal)
@@ -149,7 +158,7 @@ class PollControl:
                 return False
             return True
         hint = f"add --rehearsal to practise, or {KEEP_VOTES} for a real round whose votes count from now on"
-        confirm(problem.message, hint, yes=self._answers[YES])
+        confirm(problem.message, hint, yes=self._answers[YES], topic=OFF_AIR)
         return False
 
     def _confirm_rehearsal(self, poll: Poll, order: Order) -> bool:
@@ -189,10 +198,14 @@ class PollControl:
         grace_s: float = 0,
         at: str | None = None,
         *,
+        replaces_ms: int | None = None,
         given_s: float | None = None,
         announce: Callable[[Poll], None] = _ignore,
     ) -> Poll:
-        """Close the poll `grace_s` after `at`, or after the monotonic time `given_s`, or from now."""
+        """Close the poll `grace_s` after `at`, or after the monotonic time `given_s`, or from now.
+
+        With `replaces_ms`, this raises Conflict unless the closing still has that time, where 0 stands for none.
+        """
         target = self._target
         is_checked = False
 
@@ -203,17 +216,22 @@ class PollControl:
             if problem and not (poll.is_rehearsal or is_checked):
                 # A show may outlast its overrun. Only one that is on air can have been meant instead.
                 is_plain = not times.is_any_on_air(self._topology, datetime.now(UTC))
-                confirm(problem.message, problem.hint, yes=self._answers[YES] or is_plain)
+                confirm(problem.message, problem.hint, yes=self._answers[YES] or is_plain, topic=OFF_AIR)
             is_checked = True
             return poll
 
         def prepare(order: Order) -> Order:
-            return replace(order, at_ms=order.at_ms + round(grace_s * 1000))
+            return replace(order, at_ms=order.at_ms + round(grace_s * 1000), undo_ms=self._undo_ms)
 
         def ask(stores: Stores, poll: Poll, order: Order) -> list[Question | None]:
             return [questions.check_stated_time(stores, poll, CLOSED, order, target.broadcast)]
 
-        with self._giving_order("close", at, given_s, select, prepare, ask, self._close) as (before, poll, order):
+        def write(stores: Stores, poll: Poll, order: Order) -> Poll:
+            if replaces_ms is not None and (poll.closed_ms or 0) not in (replaces_ms, order.at_ms):
+                raise Conflict(f"another order has moved the closing of poll {poll.name} meanwhile")
+            return self._close(stores, poll, order)
+
+        with self._giving_order("close", at, given_s, select, prepare, ask, write) as (before, poll, order):
             if poll.closed == before.closed:
                 wanted = target.command("close", "--at", times.utc(order.at_ms))
                 move = "" if poll.result or at else f": to move that, run {wanted}"
@@ -230,7 +248,7 @@ class PollControl:
             state_time = self._target.command("open", "--at", "TIME")
             hint = f"its result will need the time of the opening, from {state_time}"
             # The silent store may have the opening, and an outage must not keep a poll open.
-            confirm(problem, hint, yes=self._answers[YES] or not stores.has_all_records)
+            confirm(problem, hint, yes=self._answers[YES] or not stores.has_all_records, topic=NEVER_OPENED)
         return lifecycle.close_poll(stores, before, order)
 
     @contextmanager
@@ -253,7 +271,7 @@ class PollControl:
         asked = None
         with changing(self._topology, f"poll {action}"):
             for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
-                collectors = target.ask_collectors()
+                collectors = ask_collectors(target.inventory)
                 try:
                     with cluster_stores.loaded(target.inventory, target.show, timeout_s) as stores:
                         if not order:
@@ -278,7 +296,7 @@ class PollControl:
                         finally:  # also if the answer's reader has exited
                             live_count_update.follow_order(target.inventory, stores, poll, now, self.zone)
                             _upgrade_tables(stores)
-                        if action == "close":
+                        if action == "close" and not order.undo_ms:  # otherwise a count follows, which is exact
                             _warn_of_uncounted(stores, poll)
                         self._warn_of_left_out(stores, poll, order, live_votes)
                         return
@@ -294,7 +312,7 @@ class PollControl:
         for question in asked:
             # An option that could move votes also answers where none are moved.
             is_answered = any(self._answers.values()) if question.option == YES else self._answers[question.option]
-            confirm(question.problem, question.hint, yes=is_answered, option=question.option)
+            confirm(question.problem, question.hint, yes=is_answered, option=question.option, topic=question.topic)
         return asked
 
     def _warn_of_left_out(self, stores: Stores, poll: Poll, order: Order, live_votes: int | None) -> None:

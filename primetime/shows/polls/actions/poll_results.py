@@ -15,8 +15,8 @@ from primetime.data.storage.polls import in_warehouse
 from primetime.data.storage.polls.records import Poll
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.model import Inventory
-from primetime.shows.polls import clocks, cluster_stores, lifecycle, results
-from primetime.shows.polls.actions.poll_target import PollTarget, read_clocks
+from primetime.shows.polls import clocks, cluster_stores, count_notes, lifecycle, results
+from primetime.shows.polls.actions.poll_target import PollTarget, ask_collectors, read_clocks
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
 from primetime.shows.polls.count.count_jobs import Readings, count_finally, count_so_far
 from primetime.shows.polls.results import Standing
@@ -25,15 +25,23 @@ from primetime.shows.polls.stores import HBASE, NoStore, Stores
 RETRY_S = 0.3
 
 
+class NotRequested(PrimetimeError):
+    """No request for the count stands any longer."""
+
+
 @dataclass(frozen=True)
 class ResultRequest:
-    """One command's attempts at a result, until a monotonic time."""
+    """One command's attempts at a result, until a monotonic time.
+
+    If it `follows_note`, it counts only as the round's note requests, and raises NotRequested when that has ended.
+    """
 
     target: PollTarget
     until: float
     progress: Progress
     announce: Callable[[Standing], None]
     as_counted: bool
+    follows_note: bool = False
 
     def wait(self) -> Standing:
         began_s = time.monotonic()
@@ -56,7 +64,7 @@ class ResultRequest:
         is over. The spools are read before HBase is counted, because a vote only moves from a spool to HBase.
         """
         target = self.target
-        collectors = target.ask_collectors()
+        collectors = ask_collectors(target.inventory)
         with cluster_stores.loaded(target.inventory, target.show, LONG_TIMEOUT_S) as stores:
             poll = lifecycle.settle(stores, target.selected_round(stores))
             if not poll.result:
@@ -66,10 +74,13 @@ class ResultRequest:
             if poll.result:
                 return self._publish(stores, poll, is_last=is_last)
             if held:
+                count_notes.add_outcome(stores, held)
                 self.announce(held)
-                return held
+                return None if held.is_preview else held
             if is_last or verdict.is_failed:
                 standing = count_so_far(target.inventory, poll, Readings.take(stores), verdict, now=now)
+                if verdict.is_failed:
+                    count_notes.add_outcome(stores, standing)
                 self.announce(standing)
                 return standing
             self.progress(f"waiting: {verdict.reasons[0]}")
@@ -93,12 +104,21 @@ class ResultRequest:
     def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> tuple[Verdict, Standing | None]:
         """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
         reason = results.why_not_due(stores, poll, now.now_ms(), self.target.zone)
+        is_preview = False
+        if self.follows_note:
+            note = count_notes.latest(stores.records, poll)
+            if not (note and note.is_pending) or poll.state(now.now_ms() + clocks.TOLERANCE_MS) != "closed":
+                raise NotRequested(f"poll {poll.name} has changed during its count")
+            is_preview = now.now_ms() < note.final_from_ms
+            if is_preview and note.state == count_notes.PREVIEWED:
+                reason = results.PREVIEW
         if not reason:
             verdict, held, readings = count_finally(
                 self.target.inventory,
                 poll,
                 Readings.take(stores),
                 self.as_counted,
+                is_preview,
                 now=now,
                 wait_s=self.until - time.monotonic(),
                 progress=self.progress,

@@ -102,16 +102,16 @@ class PollTarget:
         real = [poll for poll in latest.rounds if poll.round >= selected.round and not poll.is_rehearsal]
         return real[0] if real else latest.following(self.spec or latest.spec)
 
-    def ask_collectors(self) -> clocks.CollectorClocks:
-        inventory = self.inventory
-        nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
-        addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
-        return clocks.CollectorClocks(addresses)
-
     def command(self, action: str, *options: str) -> str:
         number = ("--round", str(self.round)) if self.round and "--again" not in options else ()
         show = series.argument_for(self.topology, self.show)
         return self.topology.command("poll", action, show, self.name, *number, *options)
+
+
+def ask_collectors(inventory: Inventory) -> clocks.CollectorClocks:
+    nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
+    addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
+    return clocks.CollectorClocks(addresses)
 
 
 def read_clocks(collectors: clocks.CollectorClocks, stores: Stores) -> clocks.Clocks:

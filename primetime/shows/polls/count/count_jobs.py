@@ -43,12 +43,16 @@ def count_finally(
     poll: Poll,
     readings: Readings,
     as_counted: bool,
+    is_preview: bool = False,
     *,
     now: clocks.Clocks,
     wait_s: float,
     progress: Progress,
 ) -> tuple[Verdict | None, Standing | None, Readings]:
-    """Run `record_result` for a poll that is due, once it is shipped. There is no verdict if HBase has failed."""
+    """Run `record_result` for a poll that is due, once it is shipped. There is no verdict if HBase has failed.
+
+    A preview does not wait for the votes that collectors are still writing, and have not acknowledged yet.
+    """
     verdict = held = None
     now = now.on_this_machine()
     until = time.monotonic() + wait_s
@@ -56,7 +60,9 @@ def count_finally(
         stores.copies, stores.failures = readings
         with stores.recording_failure(HBASE):
             cluster_stores.upgrade_tables(stores.hbase)
-            verdict, held = _count(inventory, stores, poll, now, until, progress, as_counted=as_counted)
+            verdict, held = _count(
+                inventory, stores, poll, now, until, progress, as_counted=as_counted, is_preview=is_preview
+            )
         if stores.refreshed(poll).result:  # a job that was killed may have written it only to HBase
             stores.sync()
         return verdict, held, Readings.take(stores)
@@ -80,31 +86,41 @@ def _count(
     progress: Progress,
     *,
     as_counted: bool,
+    is_preview: bool,
 ) -> tuple[Verdict, Standing | None]:
     """Follow the votes on their way: from streams to spools, and from there to HBase."""
+    commit_ms = 0 if is_preview else longest_commit_ms(inventory)
     # A check during the last commits would only say "wait", and takes as long as waiting for them.
-    pause(max(0, poll.window.closed_ms + longest_commit_ms(inventory) - now.now_ms()) / 1000)
+    pause(max(0, poll.window.closed_ms + commit_ms - now.now_ms()) / 1000)
     deliveries = streams.check(inventory, poll.window)
     if deliveries.waiting and not as_counted:
         return Verdict.not_proved(f"{deliveries.waiting[0]}; to do without its votes, add {AS_COUNTED}"), None
     broadcast = series.broadcast_named(inventory.topology, poll.show)
     known = [*doubts.of_opening(poll, broadcast), *doubts.of_clocks(poll, now.off_ms), *deliveries.doubts]
     later_ms = {} if as_counted else doubts.later_receipts(poll, known)
-    shipped = _await_shipping(inventory, stores, poll, later_ms, until, progress)
+    shipped = _await_shipping(inventory, stores, poll, later_ms, commit_ms, until, progress)
     shipped = replace(shipped, compared=(*shipped.compared, *deliveries.waiting))
     if shipped.verdict.is_proved:
         progress(COUNTING)
-    circumstances = Circumstances(known, partial(spool_survey.received_in, inventory))
+    circumstances = Circumstances(known, partial(spool_survey.received_in, inventory), is_preview)
     return results.record_result(stores, poll, now, shipped, circumstances, as_counted=as_counted)
 
 
 def _await_shipping(
-    inventory: Inventory, stores: Stores, poll: Poll, later_ms: Mapping[str, int], until: float, progress: Progress
+    inventory: Inventory,
+    stores: Stores,
+    poll: Poll,
+    later_ms: Mapping[str, int],
+    commit_ms: int,
+    until: float,
+    progress: Progress,
 ) -> ShippingCheck:
     """Check that the poll's votes have left the spools. If some have not, wait while the shippers advance."""
     opened_ms, closed_ms = poll.window[:2]
     client = stores.client if REDIS in stores.copies else None
-    check = partial(shipped_beyond, inventory, stores.hbase, poll.show, closed_ms, opened_ms, client, later_ms)
+    check = partial(
+        shipped_beyond, inventory, stores.hbase, poll.show, closed_ms, opened_ms, client, later_ms, commit_ms
+    )
     shipped, read_before = check(), -1
     until = min(until, time.monotonic() + LONG_TIMEOUT_S)  # the command then looks for new hosts and corrections
     while shipped.backlog and not shipped.lost and shipped.read > read_before and time.monotonic() < until:

@@ -78,7 +78,7 @@ class Order:
     outcome: str = ""
     exit_code: int = 0
 
-    def ask(self, problem: str) -> bool:
+    def ask(self, problem: str, topic: str) -> bool:
         self.question = question = Question(problem)
         is_confirmed = False
         with suppress(Empty):
