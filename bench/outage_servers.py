@@ -20,7 +20,7 @@ from unittest.mock import patch
 
 import yaml
 
-from bench import outage_desk
+from bench import running_desk
 from bench.outage_timing import Timing, suspended, time_command
 from bench.poll import FEW_VOTERS
 from bench.poll_timing import send
@@ -118,7 +118,7 @@ class Servers:
     def time_desk(self) -> Iterator[tuple[str, Timing]]:
         """Open and close each of DESK_POLLS at one desk."""
         show = series.rehearsal_show(load(str(self.side.file)))
-        with outage_desk.serving(self.side, show) as desk:
+        with running_desk.serving(self.side, show) as desk:
             for poll in DESK_POLLS:
                 wait_until_quiet()
                 yield DESK_OPEN, desk.time_order("open", poll)

@@ -148,7 +148,7 @@ def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
     if busiest := services.describe_since(inventory.topology.name, before):
         print(f"CPU until the last 204: {services.describe(before - idle)}", file=sys.stderr)
         print(f"CPU from the last 204 to the result: {busiest}", file=sys.stderr)
-    expected = _choices(Burst(burst.run, plan))  # phones have the same ones, and take longer to compute
+    expected = count_choices(Burst(burst.run, plan))  # phones have the same ones, and take longer to compute
     if Counter(final["votes"]) != expected:
         raise PrimetimeError(f"the result is {final['votes']}, but the votes were {dict(expected)}")
     return Timing(
@@ -164,7 +164,7 @@ def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
     )
 
 
-def _choices(burst: Burst) -> Counter[str]:
+def count_choices(burst: Burst) -> Counter[str]:
     choices = Counter[str]()
     numbers = range(burst.plan.updates)
     for first in numbers[::AT_ONCE]:
