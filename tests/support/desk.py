@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from itertools import batched
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -64,6 +63,10 @@ class Person:
         return Person(f"{desk.url}/#{urlsplit(self.url).fragment}", self.tls)
 
     def send(self, action, name="final", round=1, **more):
+        """Like the page, it names the closing that it has seen, where the order needs that."""
+        if action in ("timer", "cut", "untime", "undo", "result", "finalize") and "closed_ms" not in more:
+            closed = self.poll(name)["closed"]
+            more["closed_ms"] = closed["at_ms"] if closed else 0
         return self.request("/orders", {"action": action, "poll": name, "round": round, **more})[0]
 
     def question(self):
@@ -74,16 +77,25 @@ class Person:
 
 
 class DeskStudio(Studio):
-    """A studio with a history and desks. It has no hosts to examine, so the test sets the `steps` of `status`."""
+    """A studio with a history and desks. It has no hosts to examine, so the test sets the `steps` of `status`.
+
+    It also sets the shippers' `lag_s`. A closing can be undone for an hour, so no result becomes final by itself.
+    """
 
     def __init__(self, folder, server, patch, **options):
         super().__init__(folder, server, patch, **options)
         state_folder(self.topology).mkdir(parents=True)
         self.steps = dict.fromkeys(("accepted", "stored", "counted"), Step("yes", "no event has waited"))
+        self.lag_s = 0.0
         self.ended_orders = []
+        self.printed = []
         for module in (session, readings):
             patch.setattr(module, "live", self.inventory)
-        patch.setattr(readings, "read_overview", lambda _: SimpleNamespace(votes=self.steps, alerts=Alerts([])))
+        patch.setattr(
+            readings, "read_overview", lambda _: SimpleNamespace(votes=self.steps, alerts=Alerts([]), nodes=[])
+        )
+        patch.setattr(readings, "vote_flow", SimpleNamespace(live_lag_s=lambda _: self.lag_s))
+        patch.setattr(orders, "UNDO_S", 3600)
         patch.setattr(orders, "ANSWER_S", stretch(CLUSTER_S))
         for name in ("HOSTS_S", "VOTES_S"):
             patch.setattr(readings, name, 1.0)
@@ -91,7 +103,8 @@ class DeskStudio(Studio):
     @contextmanager
     def desk(self, show=None) -> Iterator[session.RunningDesk]:
         def note(line):
-            if re.match(r"[^:]+: poll (open|close|result) ", line):
+            self.printed.append(line)
+            if re.match(r"[^:]+: poll (open |close |result (?!.*# round))", line):
                 self.ended_orders.append(line)
 
         reporter = SimpleNamespace(print=note, progress=SILENT.progress)
@@ -151,8 +164,11 @@ class Page:
 
         wait_for(is_pressed, f"{selector} can be pressed", self.deadline_s)
 
-    def order(self, poll, action):
+    def order(self, poll, action, **options):
+        """Press a poll's button, fill in the dialog, and confirm."""
         self.press(f"[data-poll={poll}] [data-action={action}]")
+        for name, value in options.items():
+            self.browser.execute_script("document.getElementsByName(arguments[0])[0].value = arguments[1]", name, value)
         self.press("#confirm-yes")
 
     def is_in_state(self, poll, state):
@@ -160,18 +176,23 @@ class Page:
         wait_for(lambda: self.text(selector), f"poll {poll} is {state}", self.deadline_s)
 
     def votes(self, poll):
-        """Label → the number beside it."""
+        """Label → the number beside it, from the top."""
         script = "return [...document.querySelectorAll(arguments[0])].map((cell) => cell.textContent)"
-        rows = batched(self.browser.execute_script(script, f"[data-poll={poll}] .choice > *"), 2, strict=True)
-        return {label: int(figures.partition(" ")[0]) for label, figures in rows if figures}
+        labels, figures = (
+            self.browser.execute_script(script, f"[data-poll={poll}] .counts .{cell}") for cell in ("label", "votes")
+        )
+        return {label: int(re.sub(r"\D", "", votes)) for label, votes in zip(labels, figures, strict=True) if votes}
 
     def buttons(self):
         return self.browser.execute_script(
-            "return [...document.querySelectorAll('main button')].map((b) => b.innerText)"
+            "return [...document.querySelectorAll('.poll button')].map((b) => b.textContent)"
         )
 
-    def download(self, poll, file, folder):
+    def unfold(self, poll):
+        self.press(f"[data-poll={poll}] details:not([open]) > summary")
+
+    def download(self, poll, file, folder, round=1):
         """The path of the file. This works only in Chromium."""
         self.browser.download_to(folder)
-        self.press(f"[data-poll={poll}] [data-file='{file}']")
-        return wait_for(lambda: list(folder.glob(f"*-{poll}-*-{file}")), "the download", self.deadline_s)[0]
+        self.press(f"[data-poll={poll}] [data-file='{file}'][data-round='{round}']")
+        return wait_for(lambda: list(folder.glob(f"*-{poll}-{round}-{file}")), "the download", self.deadline_s)[0]

@@ -33,6 +33,11 @@ def operator() -> str:
     return f"{_guest.get()} via {account}" if _guest.get() else account
 
 
+def guest_in(name: str) -> str:
+    """The person without an account in a name from `operator`. Empty if there is none."""
+    return name.rpartition(" via ")[0]
+
+
 def lock_holder(command: str, pid: int | str, since_s: float, by: str) -> str:
     """The holder of a lock, as messages name it. `since_s` is in epoch seconds."""
     return f"`{command}` (pid {pid}, since {time.strftime('%Y-%m-%d %H:%M:%S', time.gmtime(since_s))} UTC, by {by})"

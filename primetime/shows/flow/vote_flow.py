@@ -72,6 +72,15 @@ def unopened_polls(nodes: Sequence[Health]) -> list[UnopenedPoll]:
     return poll_gains.read_unopened([_samples(node, AFTER) for node in nodes])
 
 
+def live_lag_s(nodes: Sequence[Health]) -> float | None:
+    """The age of the oldest event that Redis has yet to count. None unless every shipper reports it."""
+    metric = f'primetime_shipper_lag_seconds{{sink="{verdicts.SINKS[COUNTED]}"}}'
+    shippers = [_samples(node, SHIPPER) for node in _having(nodes, "shipper")]
+    if not all(metric in samples for samples in shippers):
+        return None
+    return max((samples[metric] for samples in shippers), default=None)
+
+
 def _read_growth(nodes: Sequence[Health]) -> Growth:
     increases: list[vote_losses.Increase] = []
     for node in nodes:

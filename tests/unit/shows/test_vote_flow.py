@@ -62,6 +62,15 @@ def test_votes_are_stored_if_the_spools_drain(sink, state):
     assert judge(**sink)["stored"].state == state
 
 
+def test_the_lag_of_the_live_counts_is_that_of_the_slowest_shipper_and_unknown_if_one_is_silent():
+    def lag_of(*lags_s):
+        pages = [f'primetime_shipper_lag_seconds{{sink="redis"}} {lag_s}' if lag_s else "" for lag_s in lags_s]
+        shippers = zip(load("ha").in_group("shipper"), pages, strict=True)
+        return vote_flow.live_lag_s([Health(node, pages={vote_flow.SHIPPER: page}) for node, page in shippers])
+
+    assert (lag_of(1, 40), lag_of(1, None)) == (40, None)
+
+
 def test_missing_metrics_are_no_success():
     assert {step.state for step in judge(collector_1={"pages": {}}, collector_2={"pages": {}}).values()} == {"unknown"}
 

@@ -3,35 +3,39 @@
 import csv
 import http.client
 import io
+import json
+import re
 import ssl
 import threading
 import zipfile
 from datetime import UTC, datetime, timedelta
+from typing import get_args, get_type_hints
 from unittest.mock import Mock
-from urllib.parse import urlsplit
+from urllib.error import HTTPError
+from urllib.parse import unquote, urlsplit
 
 import pytest
 
 from primetime.certificates import own_authority
 from primetime.cli import stage_desk
 from primetime.core.errors import UsageError
+from primetime.core.http_client import urlopen
 from primetime.core.paths import home
 from primetime.core.records import identity
 from primetime.data.storage.hbase import HbaseUnavailable
 from primetime.data.storage.polls import in_hbase
 from primetime.shows.flow.vote_flow import Step
 from primetime.shows.polls import lifecycle
-from primetime.shows.polls.clocks import TOLERANCE_MS
 from primetime.shows.stage.desk import links, orders, readings, session, view
 from primetime.topology import load
 from tests.support.desk import DeskStudio, Person
 from tests.support.docs.shown_output import assert_shown
 from tests.support.poll_studio import instant
-from tests.support.polls import Shipper, ballot, recount
+from tests.support.polls import Shipper, recount
 from tests.support.viewers import viewer
 from tests.support.waiting import TIMEOUT_S, stretch, wait_for
 
-ACTIONS = ("open", "rehearse", "again", "close", "result")
+ACTIONS = get_args(get_type_hints(orders.Wish)["action"])
 
 
 @pytest.fixture
@@ -74,7 +78,8 @@ def test_a_producer_runs_a_poll_and_the_history_names_who_did_what(studio, anna)
     assert anna.request("/votes.csv?poll=final&round=1")[0] == anna.request("/proof.zip?poll=final&round=1")[0] == 409
     studio.order(ben, "close")
     vote(studio, late="b")
-    studio.order(anna, "result")
+    anna.sees(state="previewed")
+    studio.order(anna, "finalize")
 
     poll = anna.sees(state="final")
     result = studio.poll("result").data
@@ -85,9 +90,10 @@ def test_a_producer_runs_a_poll_and_the_history_names_who_did_what(studio, anna)
     zipfile.ZipFile(io.BytesIO(anna.request("/proof.zip?poll=final&round=1")[1])).extractall(studio.folder / "notary")
     assert recount(studio.folder / "notary") == result["votes"]
     assert "Bén &lt;b&gt; via" in (studio.folder / "notary" / "result.html").read_text()
+    wait_for(lambda: "round 1 is final" in str(studio.printed), "the count has ended")
     history = [(entry["by"], entry["command"].split()[1]) for entry in studio.run("history").data["history"]]
     by_anna, by_ben = (f"{name} via {identity.operator()}" for name in ("Anna", "Bén <b>"))
-    assert history == [(by_anna, "open"), (by_ben, "close"), (by_anna, "result")]
+    assert history == [(by_anna, "open"), (by_ben, "close"), (by_ben, "result"), (by_anna, "result")]
 
 
 def test_only_a_producer_s_valid_link_changes_or_downloads_anything(studio, desk, anna):
@@ -105,7 +111,7 @@ def test_only_a_producer_s_valid_link_changes_or_downloads_anything(studio, desk
     before = records(studio)
 
     for person in (*watchers, *strangers):
-        statuses = {person.send(action, name) for action in ACTIONS for name in ("final", "semi")}
+        statuses = {person.send(action, name, closed_ms=0) for action in ACTIONS for name in ("final", "semi")}
         statuses |= {person.request(f"/{file}?poll=final&round=1")[0] for file in ("votes.csv", "proof.zip")}
         assert statuses | {person.answer({"id": "0"}, True)} == {403 if person in watchers else 401}
     assert {person.request("/state")[0] for person in strangers} == {401}
@@ -116,9 +122,16 @@ def test_only_a_producer_s_valid_link_changes_or_downloads_anything(studio, desk
 
 
 def test_a_link_ends_with_the_show_as_the_calendar_has_it_now(studio, anna):
-    studio.edit("lasts: 3h", "lasts: 5m, overrun: 1s")
+    assert anna.state()["renewal"] is None
+    studio.edit("lasts: 3h", "lasts: 14m, overrun: 1s")
+    assert f"show extend {studio.show} 30m" in wait_for(lambda: anna.state()["renewal"], "the warning")
+    studio.edit("lasts: 14m", "lasts: 5m")
     wait_for(lambda: anna.request("/state")[0] == 401, "the link has ended")
     assert anna.send("open") == 401
+    with pytest.raises(HTTPError) as ended:
+        urlopen(anna.url.replace("#", "state?token="), stretch(TIMEOUT_S))
+    with ended.value as response:
+        assert f"show extend {studio.show} 30m" in unquote(response.headers["primetime-renewal"])
     assert "is over" in studio.run("stage", "--desk", "--producer", "Ben").text
     studio.edit("lasts: 5m", "lasts: 9h")
     wait_for(lambda: anna.request("/state")[0] == 200, "the link is valid again")
@@ -164,6 +177,7 @@ def test_a_repeated_order_changes_nothing_also_after_a_restart(studio):
         for action in ("open", "close", "again"):
             studio.order(anna, action)
             vote(studio, **{action: "a"})
+            anna.sees(state="previewed" if action == "close" else "open")
             before = records(studio)
             studio.order(anna, action)
             assert records(studio) == before
@@ -198,7 +212,7 @@ def test_a_guard_s_question_waits_for_the_person_who_gave_the_order(studio, anna
     vote(studio, first="a", second="b")
     anna.send("again")
     question = anna.question()
-    assert "a new round leaves out 2 votes" in question["text"]
+    assert question["topic"] == "new_round"
     assert (ben.state()["questions"], ben.answer(question, True), anna.answer({"id": "old"}, True)) == ([], 409, 409)
     studio.order(ben, "open", "semi")  # the question holds up no other order
     with studio.ending():
@@ -219,9 +233,9 @@ def test_off_air_an_unanswered_question_stops_the_order(studio, monkeypatch):
         with monkeypatch.context() as patch:
             patch.setattr(orders, "ANSWER_S", 0.01)
             studio.order(anna, "open")
-        assert "is not on air" in anna.poll()["order"]["detail"] and not anna.state()["is_on_air"]
+        assert anna.poll()["order"]["state"] == "declined" and not anna.state()["is_on_air"]
         anna.send("open")
-        anna.question()
+        assert anna.question()["topic"] == "off_air"
     wait_for(lambda: len(studio.ended_orders) == 2, "the desk's end has declined the question")
     assert in_hbase.read(studio.hbase, next_week) == {}
     assert [entry["exit_code"] for entry in studio.run("history").data["history"]] == [1, 1]
@@ -232,12 +246,14 @@ def test_a_rehearsal_comes_first_off_air_and_needs_no_answer(studio):
     with studio.desk(show=next_week):
         anna = studio.link("--producer", "Anna")
         assert anna.poll()["actions"] == ["rehearse", "open"]
-        for action in ("rehearse", "rehearse", "close", "result"):
+        for action in ("rehearse", "rehearse", "close"):
             studio.order(anna, action)
+        anna.sees(state="previewed")
+        studio.order(anna, "finalize")
         anna.sees(state="rehearsed", round=1, is_rehearsal=True, actions=["rehearse", "open"])
         for _ in range(2):
             studio.order(anna, "rehearse")
-        anna.sees(state="open", round=2, is_rehearsal=True, actions=["close", "open"])
+        anna.sees(state="open", round=2, is_rehearsal=True, actions=["close", "timer", "open"])
         with studio.ending():
             anna.send("open", round=2)
             anna.answer(anna.question(), True)
@@ -253,21 +269,6 @@ def test_a_rehearsal_that_was_left_open_is_gone_on_air(studio, anna):
     anna.sees(state="open", round=2, total=1, is_from_before=False)
 
 
-def test_everybody_sees_why_a_result_stays_provisional(studio, anna):
-    studio.order(anna, "open")
-    vote(studio, first="a")
-    studio.send([ballot(viewer(number), "b", poll="finale", show=studio.show) for number in range(5)])
-    studio.ship()
-    instant()
-    studio.order(anna, "close")
-    studio.order(anna, "result")
-    poll = anna.sees(state="closed")
-    assert poll["order"]["state"] == "provisional" and "could change the winner" in poll["order"]["detail"]
-    assert studio.link("--watcher", "Ben").poll()["order"] == poll["order"]
-    assert studio.poll("result", "--as-counted").data["final"]
-    anna.sees(state="final", order=None)
-
-
 def test_a_table_that_differs_from_the_result_is_not_delivered(studio, anna, monkeypatch):
     studio.poll("open")
     vote(studio, first="a")
@@ -278,20 +279,24 @@ def test_a_table_that_differs_from_the_result_is_not_delivered(studio, anna, mon
     assert (status, body.decode()) == (409, "failed: the table has 0 votes for a, and the result has 1")
 
 
-def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(studio, anna, monkeypatch):
+def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(studio, desk, anna, monkeypatch):
     studio.order(anna, "open")
     wait_for(lambda: anna.state()["verdict"]["state"] == "yes", "votes count")
     studio.server.kill()
     studio.steps = {**studio.steps, "counted": Step("no", "store-1: redis is down")}
     wait_for(lambda: anna.state()["verdict"]["state"] == "no", "the worst step is the verdict")
     studio.order(anna, "close")
-    poll = anna.sees(state="closed", total=None)
-    assert "Redis has not recorded the time" in str(poll["order"]["warnings"]) and anna.state()["problems"]
+    anna.sees(state="counting", total=None)
+    assert "Redis has not recorded the time" in str(studio.printed) and anna.state()["is_partly_read"]
     monkeypatch.setattr(readings, "read_overview", lambda _: 1 / 0)
     wait_for(lambda: anna.state()["verdict"]["state"] == "unknown", "the verdict is unknown")
     monkeypatch.setattr(in_hbase, "read", Mock(side_effect=HbaseUnavailable("the gateway does not answer")))
-    wait_for(lambda: "no store for polls answers" in str(anna.state()["problems"]), "the desk names the outage")
+    operator = Person(f"{desk.url}/#{desk.own_token}")
+    wait_for(lambda: "no store for polls answers" in str(operator.state()["details"]), "the desk names the outage")
     assert anna.poll()["actions"] and not anna.state()["are_polls_current"]
+    studio.order(anna, "open", "semi")
+    assert anna.poll("semi")["order"] == {"action": "open", "state": "failed", "cause": "store"}
+    assert not re.search("answer|gateway|socket|HBase|store-1", json.dumps(anna.state()))
 
 
 def test_after_a_round_without_redis_a_watcher_reads_why_there_is_no_live_count(studio, anna):
@@ -357,14 +362,6 @@ def test_a_new_poll_appears_and_a_broken_file_stops_nothing(studio, anna):
     studio.edit("polls: {", "polls: {{")
     studio.order(anna, "open", "encore")
     anna.sees("encore", state="open")
-
-
-def test_a_closing_can_have_a_grace_period(studio, anna):
-    studio.order(anna, "open")
-    before_ms = instant()
-    studio.order(anna, "close", grace_s=60)
-    closed = wait_for(lambda: anna.poll()["closed"], "the closing")
-    assert before_ms - TOLERANCE_MS <= closed["at_ms"] - 60_000 <= instant() + TOLERANCE_MS
 
 
 def test_the_command_shares_a_desk_only_with_https_as_the_manual_shows(studio, monkeypatch):

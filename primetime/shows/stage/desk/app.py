@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from importlib import resources
 from typing import IO
+from urllib.parse import quote
 
 import msgspec
 from starlette.applications import Starlette
@@ -20,6 +21,7 @@ from primetime.core.messages.masking import masked
 from primetime.shows.polls.actions.orders import PollControl
 from primetime.shows.stage import pages
 from primetime.shows.stage.desk import downloads, links, view
+from primetime.shows.stage.desk.counts import Counts
 from primetime.shows.stage.desk.links import Link
 from primetime.shows.stage.desk.orders import Orders, Wish
 from primetime.shows.stage.desk.readings import Readings
@@ -27,7 +29,9 @@ from primetime.shows.stage.request_auth import AuthMiddleware, request_token
 
 MAX_BODY_BYTES = 4096
 BLOCK_BYTES = 1 << 20
-OWN_FILES = {"desk.css": "text/css", "desk.js": "text/javascript", "draw.js": "text/javascript"}
+RENEWAL = "primetime-renewal"  # a header with the command that lets an ended link go on
+SCRIPTS = ("desk.js", "clock.js", "dialogs.js", "dom.js", "draw.js", "poll.js")
+OWN_FILES = {"desk.css": "text/css", **dict.fromkeys(SCRIPTS, "text/javascript")}
 SHARED_FILES = {pages.BRAND_CSS: "text/css", "texts.js": "text/javascript", "icon.svg": "image/svg+xml"}
 SECTIONS = ("language", "desk", "poll", "notary")  # of the texts, for the page's script
 
@@ -40,9 +44,10 @@ class Answer(msgspec.Struct, forbid_unknown_fields=True):
 class Desk:
     """`own_link` is that of the operator who has started the desk. It is not stored, so it ends with the process."""
 
-    def __init__(self, readings: Readings, orders: Orders, own_link: Link) -> None:
+    def __init__(self, readings: Readings, orders: Orders, counts: Counts, own_link: Link) -> None:
         self._readings = readings
         self._orders = orders
+        self._counts = counts
         self._own_link = own_link
 
     def app(self, hosts: Collection[str]) -> ASGIApp:
@@ -78,7 +83,7 @@ class Desk:
     async def state(self, request: Request) -> Response:
         link = self._link_of(request)
         self._readings.note_browser()
-        state = view.state(self._readings, link, self._orders.seen_by(link))
+        state = view.View(self._readings, self._counts, link, self._orders.of(link), link is self._own_link).state()
         return Response(msgspec.json.encode(state), media_type="application/json")
 
     async def order(self, request: Request) -> Response:
@@ -95,7 +100,7 @@ class Desk:
 
     def download(self, write: Callable[[PollControl, IO[bytes]], None], media_type: str, request: Request) -> Response:
         """A file of a round. The table names viewers, so watchers get none. Starlette runs this in a thread."""
-        self._producer_of(request)
+        link = self._producer_of(request)
         readings = self._readings
         name = request.query_params.get("poll", "")
         number = request.query_params.get("round", "")
@@ -106,21 +111,25 @@ class Desk:
             write(PollControl(lambda: readings.inventory, readings.show, name, number=int(number)), file)
         except PrimetimeError as error:
             file.close()
+            self._orders.report(f"{link.person}: a download of poll {name!r} has failed: {masked(str(error))}")
             raise HTTPException(409, masked(str(error))) from None
         length = {"content-length": str(file.tell())}  # a browser then notices a download that is cut short
         return StreamingResponse(_blocks(file), headers=length, media_type=media_type)
 
     def _find_link(self, token: str) -> Link | None:
-        topology = self._readings.topology
-        for link in (self._own_link, *links.valid(topology)):
-            if link.show == self._readings.show and link.admits(token) and not link.has_ended(topology):
+        """A link that has ended is found too, so that its owner can be told the repair."""
+        for link in (self._own_link, *links.stored(self._readings.topology)):
+            if link.show == self._readings.show and link.admits(token):
                 return link
         return None
 
     def _link_of(self, request: Request) -> Link:
         link = self._find_link(request_token(request.scope, request.headers))
+        topology = self._readings.topology
         if not link:
-            raise HTTPException(401, "This link has ended")
+            raise HTTPException(401, "This link was withdrawn")
+        if link.has_ended(topology):
+            raise HTTPException(401, "This link has ended", {RENEWAL: quote(view.renewal(topology, link))})
         return link
 
     def _producer_of(self, request: Request) -> Link:

@@ -59,18 +59,21 @@ def store(topology: Topology, link: Link) -> None:
     files.write_bytes(folder / f"{name}.json", msgspec.json.encode(link), mode=0o600)
 
 
+def stored(topology: Topology) -> list[Link]:
+    return list(_stored(topology).values())
+
+
 def valid(topology: Topology) -> list[Link]:
     """The links that have not ended, by show and person."""
-    current = [link for link in _stored(topology).values() if not link.has_ended(topology)]
+    current = [link for link in stored(topology) if not link.has_ended(topology)]
     return sorted(current, key=lambda link: (link.show, link.person))
 
 
 def withdraw(topology: Topology, person: str) -> list[Link]:
     """Delete a person's links for all shows, and return them. UsageError if there is none."""
-    stored = _stored(topology)
-    theirs = {path: link for path, link in stored.items() if link.person.casefold() == person.casefold()}
+    theirs = {path: link for path, link in _stored(topology).items() if link.person.casefold() == person.casefold()}
     if not theirs:
-        others = ", ".join(sorted({link.person for link in stored.values()}))
+        others = ", ".join(sorted({link.person for link in stored(topology)}))
         hint = f"choose from {others}" if others else "run this on the machine that serves the desk"
         raise UsageError(f"{person} has no link to a desk of {topology.name}", hint=hint)
     for path in theirs:

@@ -16,6 +16,7 @@ from primetime.inventory.live import live
 from primetime.shows.stage import http_server
 from primetime.shows.stage.desk import links
 from primetime.shows.stage.desk.app import Desk
+from primetime.shows.stage.desk.counts import Counts
 from primetime.shows.stage.desk.orders import Orders
 from primetime.shows.stage.desk.readings import Readings
 from primetime.shows.stage.server import LOOPBACK, listening, names, own_address
@@ -84,10 +85,13 @@ def serving(topology: Topology, show: str, address: Address, reporter: Reporter)
         links.delete_ended(topology)
         block.callback(lambda: links.delete_ended(readings.topology))
         block.enter_context(readings.running())
+        counts = Counts(readings, reporter.print)
+        block.enter_context(counts.running())
         orders = Orders(readings, reporter.print)
         block.callback(orders.end)
         own_link, own_token = links.create(show, identity.operator(), may_run=False)
-        block.enter_context(http_server.in_thread(Desk(readings, orders, own_link).app(hosts), [sock], certificate))
+        app = Desk(readings, orders, counts, own_link).app(hosts)
+        block.enter_context(http_server.in_thread(app, [sock], certificate))
         yield RunningDesk(url, own_token, bool(shared) and _is_private(reached_at))
 
 

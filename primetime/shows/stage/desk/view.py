@@ -1,170 +1,179 @@
-"""The state that the page draws. It decides which buttons there are, and the page only translates it."""
+"""The state that the page draws. It decides which buttons there are, and the page only translates it.
+
+The cluster's own messages are in English, and are meant for operators. So only the operator's link gets `details`.
+"""
 
 import time
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 
 from primetime.core import vote_verdicts
 from primetime.core.messages.masking import masked
-from primetime.data.storage.polls.records import Mark, Poll
-from primetime.shows.polls import doubts, times
+from primetime.data.storage.polls.records import Poll
+from primetime.shows.polls import count_notes, times
+from primetime.shows.stage.desk.counts import Counts
 from primetime.shows.stage.desk.links import Link
-from primetime.shows.stage.desk.orders import DONE, PROVISIONAL, RUNNING, Order
-from primetime.shows.stage.desk.readings import POLLS_VALID_S, Readings
+from primetime.shows.stage.desk.orders import DONE, FAILED, OPENINGS, RUNNING, Order
+from primetime.shows.stage.desk.poll_view import Round
+from primetime.shows.stage.desk.readings import POLLS_VALID_S, Polls, Readings
+from primetime.topology import Topology
 from primetime.topology.shows import series
-from primetime.topology.shows.schedule import Broadcast
 
-# The usual next step comes first. An open poll can have been opened by mistake, so it can begin again too.
-ACTIONS = {
-    "unopened": ("open",),
-    "open": ("close", "again"),
-    "closing": (),
-    "closed": ("result", "again"),
-    "final": ("again",),
-}
-REHEARSAL_ACTIONS = {
-    "unopened": ("open",),
-    "open": ("close", "open"),
-    "closing": ("open",),
-    "closed": ("result", "rehearse", "open"),
-    "rehearsed": ("rehearse", "open"),
-}
+WARNING_MS = 600_000  # before a link ends
+EXTENSION = "30m"
+ORDER_SHOWN_S = 30.0  # after its end
 
 
-def state(readings: Readings, link: Link, orders: list[Order]) -> dict[str, Any]:
-    """The state for one link, with the orders that it sees. `polls` is None until they have been read.
+@dataclass(frozen=True)
+class View:
+    """The desk as one link sees it. `orders` are that link's own."""
 
-    Outdated polls keep their buttons, because an outage must not keep a poll open, and an order names its round.
-    """
-    topology = readings.topology
-    zone = times.zone_of(topology, readings.show)
-    current = readings.polls.current
-    read = current or readings.polls.last
-    live = current.live if current else {}
-    broadcast = series.broadcast_named(topology, readings.show)
-    polls = None
-    if read:
-        polls = [_poll(poll, live.get(name), link, orders, broadcast) for name, poll in read.polls.items()]
-    for poll in polls or ():
-        poll["gap"] = current.gaps.get(poll["name"]) if current else None
-    problems = [readings.hosts.problem, readings.polls.problem]
-    problems += [masked(f"{store}: {cause}") for store, cause in current.failures.items()] if current else []
-    questions = [(order.wish.poll, order.question) for order in orders if order.link == link]
-    return {
-        "show": readings.show,
-        "zone": zone and zone.key,
-        "is_on_air": not times.why_not_on_air(topology, readings.show, datetime.now(UTC)),
-        "has_begun": not broadcast or broadcast.begins <= datetime.now(UTC),
-        "person": link.person,
-        "may_run": link.may_run,
-        "ends_ms": round(link.end(topology).timestamp() * 1000),
-        "verdict": _verdict(readings),
-        "polls": polls,
-        "are_polls_current": current is not None,
-        "problems": [problem for problem in dict.fromkeys(problems) if problem],
-        "questions": [{"id": asked.id, "poll": poll, "text": asked.text} for poll, asked in questions if asked],
-    }
+    readings: Readings
+    counts: Counts
+    link: Link
+    orders: list[Order]
+    is_operator: bool
+
+    def state(self) -> dict[str, Any]:
+        """`polls` is None until they have been read.
+
+        Outdated polls keep their buttons, because an outage must not keep a poll open, and an order names its round.
+        """
+        readings = self.readings
+        topology = readings.topology
+        now = datetime.now(UTC)
+        now_ms = readings.now_ms()
+        zone = times.zone_of(topology, readings.show)
+        broadcast = series.broadcast_named(topology, readings.show)
+        current = readings.polls.current
+        read = current or readings.polls.last
+        rounds = [self._round(poll, read, now_ms) for poll in read.polls.values()] if read else []
+        on_air = max(rounds, key=_claim_to_screen, default=None)
+        ends_ms = round(self.link.end(topology).timestamp() * 1000)
+        is_ending = ends_ms - now.timestamp() * 1000 <= WARNING_MS
+        problems = self._problems()
+        return {
+            "show": readings.show,
+            "zone": zone and zone.key,
+            "now_ms": now_ms,
+            "is_on_air": not times.why_not_on_air(topology, readings.show, now),
+            "has_begun": not broadcast or broadcast.begins <= now,
+            "person": self.link.person,
+            "may_run": self.link.may_run,
+            "ends_ms": ends_ms,
+            "renewal": renewal(topology, self.link) if is_ending else None,
+            "verdict": self._verdict(),
+            "live_age_s": readings.live_age_s(),
+            "polls": [self._poll(each, read) for each in rounds] if read else None,
+            "current": on_air and on_air.poll.name,
+            "next": on_air and _next_poll(rounds, on_air),
+            "are_polls_current": current is not None,
+            "is_partly_read": bool(problems),
+            "questions": [question for question in map(_question, self.orders) if question],
+            "details": [*self._evidence(), *problems, *self._reasons(rounds)] if self.is_operator else [],
+        }
+
+    def _round(self, poll: Poll, read: Polls, now_ms: int) -> Round:
+        live = read.live.get(poll.name) if read is self.readings.polls.current else None
+        if poll.current(now_ms) is not poll:  # the live counts are those of the rehearsal
+            poll = poll.current(now_ms)
+            live = None
+        note = read.note_of(poll)
+        order = _last_order(poll, self.orders)
+        if order and order.recorded and _is_unread(order, read) and _keeps_live_counts(order, live):
+            poll = order.recorded  # the next reading may take a second
+            note = count_notes.latest({}, poll)
+        return Round(poll, now_ms, series.broadcast_named(self.readings.topology, poll.show), note, live)
+
+    def _poll(self, shown: Round, read: Polls) -> dict[str, Any]:
+        poll = shown.poll
+        order = _last_order(poll, self.orders)
+        earlier = [Round(each, shown.now_ms, shown.broadcast, read.note_of(each)) for each in reversed(poll.earlier)]
+        return {
+            **shown.to_json(),
+            "gap": read.gaps.get(poll.name),
+            "rate": None if shown.live is None else self.readings.rate_of(poll),
+            "earlier": [each.to_json() for each in earlier],
+            "actions": shown.actions if self.link.may_run else [],
+            "order": order and _order(poll, order, read),
+        }
+
+    def _verdict(self) -> dict[str, Any]:
+        """The answer to "Do votes count?" is the worst step of `status`."""
+        overview = self.readings.votes.current
+        states = {name: step.state for name, step in overview.votes.items()} if overview else {}
+        return {
+            "state": min(states.values(), key=vote_verdicts.STATES.index, default=vote_verdicts.UNKNOWN),
+            "steps": states,
+            "alerts": len(overview.alerts.firing) if overview else 0,
+        }
+
+    def _problems(self) -> list[str]:
+        readings = self.readings
+        current = readings.polls.current
+        problems = [readings.hosts.problem, readings.polls.problem]
+        if current:
+            problems += [masked(f"{store}: {cause}") for store, cause in current.failures.items()]
+        return [problem for problem in dict.fromkeys(problems) if problem]
+
+    def _evidence(self) -> list[str]:
+        overview = self.readings.votes.current
+        if not overview:
+            return [self.readings.votes.problem] if self.readings.votes.problem else []
+        steps = [masked(f"{name}: {step.detail}") for name, step in overview.votes.items()]
+        return [*steps, *(f"{alert.name}: {alert.says}" for alert in overview.alerts.firing)]
+
+    def _reasons(self, rounds: list[Round]) -> list[str]:
+        """Why each count that has begun is not final."""
+        reasons = []
+        for each in rounds:
+            if each.note and each.poll.window.closed_ms <= each.now_ms:
+                reason = masked(each.note.reason) or self.counts.progress_of(each.poll)
+                reasons.append(f"poll {each.poll.name}: {reason}")
+        return reasons
 
 
-def _verdict(readings: Readings) -> dict[str, Any]:
-    """The answer to "Do votes count?" is the worst step of `status`."""
-    overview = readings.votes.current
-    steps = overview.votes if overview else {}
-    states = [step.state for step in steps.values()]
-    return {
-        "state": min(states, key=vote_verdicts.STATES.index, default=vote_verdicts.UNKNOWN),
-        "steps": [{"name": name, "state": step.state, "detail": masked(step.detail)} for name, step in steps.items()],
-        "alerts": [f"{alert.name}: {alert.says}" for alert in overview.alerts.firing] if overview else [],
-        "problem": readings.votes.problem,
-    }
+def renewal(topology: Topology, link: Link) -> str:
+    """The command with which an operator lets a person go on after the end of their link."""
+    if series.broadcast_named(topology, link.show):
+        return topology.command("show", "extend", link.show, EXTENSION)
+    return topology.command("stage", "--desk", link.show, "--producer" if link.may_run else "--watcher", link.person)
 
 
-def _poll(
-    poll: Poll, live: dict[str, int] | None, link: Link, orders: list[Order], broadcast: Broadcast | None
-) -> dict[str, Any]:
-    now_ms = time.time_ns() // 1_000_000
-    if poll.current(now_ms) is not poll:  # the live counts are those of the rehearsal
-        poll = poll.current(now_ms)
-        live = None
-    order = _last_order(poll, orders)
-    if order and order.recorded and _is_unread(poll, order) and _keeps_live_counts(order, live):
-        poll = order.recorded  # the next reading may take a second
-    poll_state = "rehearsed" if poll.is_rehearsal and poll.result else poll.state(now_ms)
-    votes = poll.result.tally.votes if poll.result else live
-    return {
-        "name": poll.name,
-        "question": poll.spec.question,
-        "round": poll.round,
-        "state": poll_state,
-        "is_rehearsal": poll.is_rehearsal,
-        "is_from_before": bool(doubts.off_air_until(poll, broadcast)) and not poll.result,
-        "choices": [{"label": label, "votes": votes and votes[choice]} for choice, label in poll.spec.choices.items()],
-        "total": votes and sum(votes.values()),
-        "opened": _mark(poll.opened),
-        "closed": _mark(poll.closed),
-        "result": _result(poll),
-        "actions": _actions(poll, poll_state, broadcast) if link.may_run else (),
-        "order": order and _order(poll, order),
-    }
+def _claim_to_screen(shown: Round) -> tuple[bool, bool, int]:
+    """An open poll comes first, and a real one before a rehearsal. Then the latest opening or closing decides."""
+    poll = shown.poll
+    is_open = shown.state in ("open", "closing")
+    past_ms = [at_ms for at_ms in (poll.opened_ms, poll.closed_ms) if at_ms and at_ms <= shown.now_ms]
+    return is_open, is_open and not poll.is_rehearsal, max(past_ms, default=0)
 
 
-def _actions(poll: Poll, poll_state: str, broadcast: Broadcast | None) -> tuple[str, ...]:
-    """Before the broadcast, a rehearsal comes first. During it there is none, and a show without a time has both."""
-    is_ahead = broadcast is not None and datetime.now(UTC) < broadcast.begins
-    if poll.is_rehearsal:
-        actions = REHEARSAL_ACTIONS[poll_state]
-    elif poll.marks:
-        return ACTIONS[poll_state]
-    else:
-        actions = ("rehearse", "open") if is_ahead else ("open", "rehearse")
-    can_rehearse = is_ahead or not broadcast
-    return tuple(action for action in actions if can_rehearse or action != "rehearse")
+def _next_poll(rounds: list[Round], on_air: Round) -> str | None:
+    """The first poll after the one on air that has had no real round."""
+    place = rounds.index(on_air)
+    others = rounds[place + 1 :] + rounds[:place]
+    return next((each.poll.name for each in others if each.state in ("unopened", "rehearsed")), None)
 
 
-def _mark(mark: Mark | None) -> dict[str, Any] | None:
-    return {"at_ms": mark.at_ms, "by": mark.by} if mark and mark.at_ms else None
-
-
-def _result(poll: Poll) -> dict[str, Any] | None:
-    result = poll.result
-    if not result:
-        return None
-    return {
-        "is_proved": not result.reservations,
-        "leaders": [poll.spec.choices[choice] for choice in result.tally.leaders],
-        "uncounted": {kind: number for kind, number in result.tally.uncounted.items() if number},
-        "is_authenticated": poll.is_authenticated,
-        "clocks": result.clocks if result.doubts is None else {},
-        "doubts": result.doubts,
-        "doubts_could_decide": result.doubts_could_decide,
-        "compared": result.compared,
-        "ballots_sha256": result.ballots_sha256,
-    }
+def _question(order: Order) -> dict[str, Any] | None:
+    question = order.question
+    return {"id": question.id, "poll": order.wish.poll, "topic": question.topic} if question else None
 
 
 def _last_order(poll: Poll, orders: list[Order]) -> Order | None:
-    """The last order for the round on the page. A provisional result is left out once there is a final one."""
+    """The last order for the round on the page."""
     for order in reversed(orders):
         wish = order.wish
-        rounds = (wish.round, wish.round + 1) if wish.action in ("open", "rehearse", "again") else (wish.round,)
+        rounds = (wish.round, wish.round + 1) if wish.action in OPENINGS else (wish.round,)
         if wish.poll == poll.name and poll.round in rounds:
-            is_overtaken = order.state == PROVISIONAL and poll.result
-            return None if is_overtaken else order
+            return order
     return None
 
 
-def _has_effect(poll: Poll, order: Order) -> bool:
-    recorded = order.recorded
-    if not recorded:
-        return poll.result is not None
-    if poll.round != recorded.round:
-        return poll.round > recorded.round
-    return poll.result is not None or all(mark in poll.marks for mark in recorded.marks)
-
-
-def _is_unread(poll: Poll, order: Order) -> bool:
+def _is_unread(order: Order, read: Polls) -> bool:
     is_recent = time.monotonic() - order.finished_s < POLLS_VALID_S
-    return order.state == DONE and is_recent and not _has_effect(poll, order)
+    return order.state == DONE and is_recent and read.began_s < order.finished_s
 
 
 def _keeps_live_counts(order: Order, live: dict[str, int] | None) -> bool:
@@ -174,11 +183,13 @@ def _keeps_live_counts(order: Order, live: dict[str, int] | None) -> bool:
     return order.wish.action == "close" or not any(live.values())
 
 
-def _order(poll: Poll, order: Order) -> dict[str, Any]:
+def _order(poll: Poll, order: Order, read: Polls) -> dict[str, Any] | None:
     """An order counts as running until the poll shows its effect, so that its button does not return for a moment."""
+    is_too_late = order.state == FAILED and poll.result is not None and order.wish.action == "undo"
+    if order.finished_s and time.monotonic() - order.finished_s > ORDER_SHOWN_S:
+        return None
     return {
         "action": order.wish.action,
-        "state": RUNNING if _is_unread(poll, order) else order.state,
-        "detail": order.detail,
-        "warnings": order.warnings,
+        "state": RUNNING if _is_unread(order, read) and poll is not order.recorded else order.state,
+        "cause": "too_late" if is_too_late else order.cause,
     }

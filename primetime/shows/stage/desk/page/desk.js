@@ -1,13 +1,14 @@
 // Asks for the state, and sends what a person has confirmed. It never repeats an order, and never answers a question.
 
-import { draw, titleOf } from "./draw.js"
-import { byId, t, text } from "./texts.js"
+import { now, setClock } from "./clock.js"
+import { chosenOptions, openConfirmation, openQuestion } from "./dialogs.js"
+import { draw, drawContact } from "./draw.js"
+import { byId, t } from "./texts.js"
 
 const EVERY_MS = 500
-const HURRIED_MS = 50 // right after an order, so that its effect appears at once
-const HURRY_FOR_MS = 1500
+const HURRIED_MS = 50 // right after an order or a closing, so that its effect appears at once
+const HURRY_FOR_MS = 3000
 const TIMEOUT_MS = 5000
-const SETTLE_MS = 700 // a dialog takes no yes so soon, or a double click could give it
 const headers = { authorization: `Bearer ${encodeURIComponent(location.hash.slice(1))}` }
 const notes = new Map()
 let state = null
@@ -20,26 +21,35 @@ let pause = null // the timer of the next request, unless one is under way
 const request = (path, options) => fetch(path, { headers, signal: AbortSignal.timeout(TIMEOUT_MS), ...options })
 const post = (path, body) => request(path, { method: "POST", body: JSON.stringify(body) })
 const pollNamed = (name) => state?.polls?.find((poll) => poll.name === name)
+const closingOf = (poll) => poll.closed?.at_ms ?? 0
 
 async function follow() {
   pause = null
   let problem = ""
+  let renewal = ""
   try {
     const response = await request("/state")
     if (response.status === 401) {
       state = null
-      problem = t("desk.no_link")
+      renewal = decodeURIComponent(response.headers.get("primetime-renewal") ?? "")
+      problem = t(renewal ? "desk.link_ended" : "desk.no_link")
     } else {
       state = await response.json()
+      setClock(state)
     }
   } catch {
     problem = t("desk.no_desk")
   }
   const usualMs = state ? EVERY_MS : 4 * EVERY_MS
-  pause = setTimeout(follow, performance.now() < hurriedUntil ? HURRIED_MS : usualMs)
+  pause = setTimeout(follow, isHurried() ? HURRIED_MS : usualMs)
   isCurrent = !problem
-  text("contact", problem)
+  drawContact(problem, renewal)
   redraw()
+}
+
+function isHurried() {
+  const isAtClosing = (poll) => now() > closingOf(poll) - EVERY_MS && now() < closingOf(poll) + HURRY_FOR_MS
+  return performance.now() < hurriedUntil || state?.polls?.some(isAtClosing)
 }
 
 function hurry() {
@@ -50,42 +60,27 @@ function hurry() {
 }
 
 function redraw() {
-  byId("desk").hidden = !state
   for (const [name, note] of notes) if (note.at !== stepOf(pollNamed(name))) notes.delete(name)
-  if (state) draw(state, notes, isCurrent)
-  else text("who", "")
+  draw(state, notes, isCurrent)
   const shown = wish && pollNamed(wish.poll)
-  const isStillDue = shown && shown.round === wish.round && shown.actions.includes(wish.action)
-  if (!isStillDue) byId("confirm").close()
+  const isSame = shown && shown.round === wish.round && closingOf(shown) === wish.closed_ms
+  if (!(isSame && shown.actions.includes(wish.action))) byId("confirm").close()
   showQuestion(state?.questions[0])
 }
 
 // A note lasts until its poll moves on.
-const stepOf = (poll) => poll && `${poll.round} ${poll.state}`
+const stepOf = (poll) => poll && `${poll.round} ${poll.state} ${closingOf(poll)}`
 
-function note(poll, words, { isBad = true, detail = "" } = {}) {
-  if (words) notes.set(poll.name, { at: stepOf(poll), text: words, isBad, detail })
+function note(poll, words, isBad = true) {
+  if (words) notes.set(poll.name, { at: stepOf(poll), text: words, isBad })
   else notes.delete(poll.name)
   redraw()
 }
 
-function open(dialog) {
-  const yes = byId(`${dialog}-yes`)
-  yes.disabled = true
-  clearTimeout(yes.timer)
-  yes.timer = setTimeout(() => (yes.disabled = false), SETTLE_MS)
-  if (!byId(dialog).open) byId(dialog).showModal()
-}
-
 function confirm(poll, action) {
-  wish = { action, poll: poll.name, round: poll.round }
-  if (action === "rehearse") return give()
-  const kind = poll.is_rehearsal && action === "result" ? "_rehearsal" : !state.has_begun && action === "open" ? "_early" : ""
-  text("confirm-title", titleOf(poll))
-  text("confirm-text", t(`desk.confirm_${action}${kind}`))
-  text("confirm-yes", t(`desk.${action}`))
-  byId("grace-row").hidden = action !== "close"
-  open("confirm")
+  wish = { action, poll: poll.name, round: poll.round, closed_ms: closingOf(poll) }
+  if (action === "rehearse") give()
+  else openConfirmation(poll, action, state.has_begun)
 }
 
 function send() {
@@ -96,13 +91,11 @@ function send() {
 
 async function give() {
   const poll = pollNamed(wish.poll)
-  const grace = wish.action === "close" ? { grace_s: Number(byId("grace").value) } : {}
-  const sent = post("/orders", { ...wish, ...grace })
+  const sent = post("/orders", { ...wish, ...chosenOptions(wish.action) })
   hurry()
   note(poll, "")
   try {
-    const response = await sent
-    if (!response.ok) note(poll, t("desk.order_failed"), { detail: await response.text() })
+    if (!(await sent).ok) note(poll, t("desk.failed_other"))
   } catch {
     note(poll, t("desk.no_answer"))
   }
@@ -112,9 +105,7 @@ function showQuestion(question) {
   if (!question) return byId("question").close()
   if (question.id === asked) return
   asked = question.id
-  text("question-poll", titleOf(pollNamed(question.poll) ?? { name: question.poll }))
-  text("question-text", question.text)
-  open("question")
+  openQuestion(question, pollNamed(question.poll) ?? { name: question.poll })
 }
 
 function answer(yes) {
@@ -123,13 +114,13 @@ function answer(yes) {
   hurry()
 }
 
-async function download(poll, file) {
-  note(poll, t("desk.preparing"), { isBad: false })
+async function download(poll, { file, round }) {
+  note(poll, t("desk.preparing"), false)
   try {
-    const response = await request(`/${file}?${new URLSearchParams({ poll: poll.name, round: poll.round })}`, { signal: null })
-    if (!response.ok) return note(poll, t("desk.no_file"), { detail: await response.text() })
+    const response = await request(`/${file}?${new URLSearchParams({ poll: poll.name, round })}`, { signal: null })
+    if (!response.ok) return note(poll, t("desk.no_file"))
     const href = URL.createObjectURL(await response.blob())
-    Object.assign(document.createElement("a"), { href, download: `${state.show}-${poll.name}-${poll.round}-${file}` }).click()
+    Object.assign(document.createElement("a"), { href, download: `${state.show}-${poll.name}-${round}-${file}` }).click()
     setTimeout(() => URL.revokeObjectURL(href), 60_000)
     note(poll, "")
   } catch {
@@ -137,10 +128,11 @@ async function download(poll, file) {
   }
 }
 
-byId("polls").addEventListener("click", ({ target }) => {
-  const poll = pollNamed(target.closest(".poll")?.dataset.poll)
-  if (target.dataset.action) confirm(poll, target.dataset.action)
-  if (target.dataset.file) download(poll, target.dataset.file)
+document.addEventListener("click", ({ target }) => {
+  const data = target.closest("button")?.dataset ?? {}
+  const poll = pollNamed(data.next ?? target.closest(".poll")?.dataset.poll)
+  if (data.action || data.next) confirm(poll, data.action ?? "open")
+  if (data.file) download(poll, data)
 })
 byId("confirm-yes").addEventListener("click", send)
 byId("confirm-no").addEventListener("click", () => byId("confirm").close())
