@@ -3,12 +3,12 @@
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
 
 import pytest
 
 from tests.conftest import Cli
 from tests.fault.ha import released
+from tests.fault.ha.released import Upgrade
 from tests.fault.store import Store, running
 from tests.support.aws.bucket_server import bucket_server
 from tests.support.suite.capabilities import require
@@ -16,14 +16,6 @@ from tests.support.waiting import wait_for
 
 S3 = "203.0.113.224"  # this machine gets it for the tests, because the bucket must be outside the cluster's network
 WHOLE_S = 600
-
-
-class Upgrade(NamedTuple):
-    """`events` are those of the old show after the upgrade."""
-
-    now: Cli
-    before: released.Filled
-    events: list[str]
 
 
 @pytest.fixture(scope="package")

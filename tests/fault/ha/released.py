@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import yaml
 
@@ -37,6 +37,7 @@ MORE_GROUPS = {
     "warehouse": {"roles": ["warehouse", "counter"], "count": 1, "memory_mb": 512},
     "web": {"roles": ["app/web"], "count": 2, "memory_mb": 192},
 }
+SECRETS = {"backup_aws_keys": "cluster:password-of-the-bucket", "counter_key": "key-of-the-counter"}
 SETTINGS = {
     "hbase_regions_per_server": 2,  # a server's only region splits at 256 MB
     "hbase_region_mb": 4,  # so that regions split during the tests
@@ -54,6 +55,14 @@ class Filled:
     result: dict[str, Any]
     backup: str
     history: list[str]
+
+
+class Upgrade(NamedTuple):
+    """`events` are those of the old show after the upgrade."""
+
+    now: Cli
+    before: Filled
+    events: list[str]
 
 
 def create_project(folder: Path, bucket_url: str) -> Cli:
@@ -81,8 +90,9 @@ def create_project(folder: Path, bucket_url: str) -> Cli:
 
 
 def create_cluster(then: Cli) -> None:
-    command = ["bin/primetime", "secret", "set", "backup_aws_keys", "-t", str(then.topology)]
-    subprocess.run(command, cwd=then.repository, input=b"cluster:password-of-the-bucket", check=True)
+    for name, value in SECRETS.items():
+        command = ["bin/primetime", "secret", "set", name, "-t", str(then.topology)]
+        subprocess.run(command, cwd=then.repository, input=value, text=True, check=True)
     then.run("backup", "key")
     then.run("up", "--yes")
     then.run("converge")

@@ -8,8 +8,7 @@ from primetime.core.paths import REPO
 from primetime.data.storage.receipts import unwrap
 from tests.conftest import Cli
 from tests.fault.ha import released
-from tests.fault.ha.conftest import Upgrade
-from tests.fault.ha.released import MASTERS, OLD_SHOW, archive_folder, project_folder, stored_events
+from tests.fault.ha.released import MASTERS, OLD_SHOW, Upgrade, archive_folder, project_folder, stored_events
 from tests.support.checkouts import requirement_of_checkout
 from tests.support.first_show.steps import POLL
 from tests.support.hosts.lost_tables import empty_tables_command
