@@ -83,10 +83,12 @@ def test_an_incomplete_record_is_not_a_node(network: Network) -> None:
     assert network.records() == []
 
 
-def test_a_partly_created_node_is_not_a_node(network: Network) -> None:
-    (network.nodes / ".new-redis-1" / "upper").mkdir(parents=True)
+def test_a_partly_created_node_is_not_a_node_and_is_created_from_nothing(network: Network) -> None:
+    (network.nodes / ".new-redis-1" / "upper" / "half").mkdir(parents=True)
     (network.nodes / ".new-redis-1" / "node.json").write_text("{}")
     assert network.records() == []
+    network.add(record("redis-1", "10.137.9.10"), {})
+    assert [path.name for path in network.nodes.glob("*/upper/*")] == ["root"]
 
 
 def test_a_hosts_private_key_is_for_root_alone(network: Network) -> None:
