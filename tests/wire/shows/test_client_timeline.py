@@ -18,6 +18,7 @@ from primetime.shows.report.time_range import Window
 from primetime.shows.report.timeline import Mark
 from primetime.shows.stage.client_timeline import ClientTimeline
 from primetime.workflows.control.snapshot import Curve
+from tests.support.browser import only_chromium
 from tests.support.monitoring.felt_evening import BEGINS, EVERY_S, RUNS, WINDOW, history
 from tests.support.servers.prometheus_server import prometheus_server
 from tests.support.servers.stage import FakeReadings, stage
@@ -128,6 +129,7 @@ return boxes.some((box) => box.scrollHeight > box.clientHeight + 1) || document.
 
 @pytest.mark.release  # needs browsers
 @pytest.mark.parametrize("language", languages())
+@only_chromium
 def test_the_live_page_and_its_recording_draw_the_timeline(
     browser, prometheus: Prometheus, tmp_path: Path, language: str
 ) -> None:

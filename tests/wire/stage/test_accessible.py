@@ -11,6 +11,7 @@ from selenium.webdriver.common.by import By
 from primetime.shows.report.timeline import Mark
 from primetime.shows.stage.phone_votes import Audience
 from primetime.workflows.control.snapshot import AppVersion, Clients, Node
+from tests.support.browser import only_chromium
 from tests.support.servers.collector_server import SHOW
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import SIZES, open_, press, sized, text
@@ -73,6 +74,7 @@ def test_the_live_page(browser: Any, running: Running) -> None:
 @pytest.mark.parametrize(
     ("opened", "says"), [("drawer", "Between shows"), ("node", "End of the log"), ("code", "/vote")]
 )
+@only_chromium
 def test_panels_of_the_live_page(browser: Any, running: Running, opened: str, says: str) -> None:
     open_(browser, running)
     if opened == "node":
@@ -92,12 +94,14 @@ def test_the_audience_s_page(browser: Any, running: Running) -> None:
     assert everywhere(browser) == []
 
 
+@only_chromium
 def test_a_saved_session(browser: Any, saved: Path) -> None:
     browser.get(saved.as_uri())
     wait_for(lambda: "▶ recorded" in text(browser, "contact"), "it plays")
     assert everywhere(browser) == []
 
 
+@only_chromium
 def test_a_page_without_its_token(browser: Any, running: Running) -> None:
     browser.get("about:blank")
     browser.get(f"http://localhost:{running.port}/")

@@ -8,6 +8,7 @@ import re
 import pytest
 
 from primetime.core.errors import PrimetimeError
+from tests.support.browser import only_chromium
 from tests.support.stage_meeting import GOAL, VOTES, meeting_in
 from tests.support.stage_page import press, sized, text
 from tests.support.waiting import wait_for
@@ -176,6 +177,7 @@ def test_no_key_is_dropped_no_vote_is_lost_and_the_figures_agree(meeting, seed):
 
 @pytest.mark.release  # needs browsers
 @pytest.mark.parametrize("seed", [100])
+@only_chromium
 def test_the_same_in_a_browser(browser, meeting, seed):
     PresenterInBrowser(meeting, browser).play(seed)
 

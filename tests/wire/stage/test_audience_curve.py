@@ -15,6 +15,7 @@ from primetime.shows.stage import audience_curve
 from primetime.shows.stage.audience_curve import AudienceCurve
 from primetime.workflows.control.snapshot import Curve
 from tests.support.broadcasts import deliver, event
+from tests.support.browser import only_chromium
 from tests.support.servers.postgres_server import PostgresServer
 from tests.support.servers.stage import FakeReadings, stage
 from tests.support.waiting import wait_for
@@ -85,6 +86,7 @@ def test_while_postgresql_is_away_the_last_one_stays(warehouse: PostgresServer) 
     assert curve.read() == last
 
 
+@only_chromium
 def test_it_is_drawn_and_a_page_without_one_stays_as_it_is(
     browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -21,13 +21,13 @@ from primetime.shows.stage.poller import Billing
 from primetime.shows.stage.room import Room
 from primetime.topology import load
 from primetime.workflows.control.snapshot import Node, Poll, Proof
-from tests.support.browser import chromium
+from tests.support.browser import chromium, only_chromium
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage
 from tests.support.stage_page import NOW_MS, SIZES, collectors, open_, press, sized, text
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.release  # needs browsers
+pytestmark = [pytest.mark.release, only_chromium]
 
 OVERFLOWING = """
 const words = ["header *", ".hero p:not(#counted)", ".proof dd", ".proof dt", "#buttons button", ".phones b",

@@ -35,6 +35,7 @@ from primetime.shows.stage.room import Room
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
 from primetime.workflows.control.snapshot import Curve, LastBurst, Node
+from tests.support.browser import only_chromium
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot
 from tests.support.rehearsal.certificates import PASSED
@@ -197,6 +198,7 @@ def test_each_kind_of_fault_is_found(browser: Any, tmp_path: Path) -> None:
         ("frames", (), "en"),
     ],
 )
+@only_chromium
 def test_the_live_page_draws_every_sink_without_faults(
     browser: Any, readings: FakeReadings, name: str, sinks: tuple[str, ...], language: str, tmp_path: Path
 ) -> None:
@@ -260,6 +262,7 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, reading
 
 
 @pytest.mark.parametrize(("name", "language", "has_curve"), [("teams", "de", False), ("twenty", "nl", True)])
+@only_chromium
 def test_a_demo_s_vote_fits_the_main_screen(browser, readings, name, language, has_curve, tmp_path):
     spec, brand, hbase = replace(POLLS[name], counts="live"), brand_of(language, tmp_path), ReadHbase()
     room = Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True, is_demo=True)
@@ -332,6 +335,7 @@ def test_a_new_link_works_in_the_old_tab(browser):
 
 
 @pytest.mark.parametrize("language", ["nl", "de"], ids=["dark", "light"])
+@only_chromium
 def test_the_key_t_swaps_the_colours_of_a_brand(browser, language, tmp_path):
     colours = "const { color, backgroundColor } = getComputedStyle(document.body); return [color, backgroundColor]"
     with stage(brand=brand_of(language, tmp_path)) as running:
