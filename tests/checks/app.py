@@ -1,6 +1,6 @@
 """How to make the checks of an app's hosts fail. Its sample app is deployed there, in slot blue."""
 
-from tests.checks.breaking import CONVERGED, Break, changed, closed, mode, outage
+from tests.checks.breaking import CONVERGED, Break, changed, mode
 
 FRONT = "/etc/primetime/app/web.cfg"
 WRITTEN = f"app/web: {CONVERGED}Write the proxy's configuration for web"
@@ -8,7 +8,6 @@ LOADED = f"app/web: {CONVERGED}Load the proxy's changed configuration"
 SERVES = f"app/web: {CONVERGED}Let the recorded release serve web"
 
 WORKER = {
-    "jobs listens on port 8119": outage(closed(8119), "systemctl restart primetime-app-jobs"),
     "matches the declaration": changed(
         "/etc/primetime/app/jobs.toml",
         "$ a # by hand",
@@ -26,7 +25,6 @@ PROCESS = {
 }
 
 WEB = {
-    "http listens on port 8100": outage(closed(8100), "systemctl restart primetime-app-web"),
     "the deployed release is active": Break(
         "systemctl stop primetime-app-web-blue", "systemctl start primetime-app-web-blue", (SERVES,)
     ),

@@ -13,7 +13,6 @@ from tests.checks.breaking import (
     commanded,
     fewer_files,
     logged,
-    moved,
     opened,
     outage,
 )
@@ -30,16 +29,13 @@ UPGRADES = "/etc/apt/apt.conf.d/99stranger"
 DATE = "/usr/local/bin/date"
 HOUR_LATE = r'#!/bin/sh\ntest "$1" = -u && set -- -d "-1 hour" "$@"\nexec /usr/bin/date "$@"\n'
 # Without any sshd, `verify` could not log in, and would only name "answers ssh". So another unit serves while the
-# declared one is stopped, and the open port is only left out of the host's list.
+# declared one is stopped.
 OTHER_SSHD = "--unit=other-sshd -p Type=notify -p KillMode=process -p RuntimeDirectory=sshd /usr/sbin/sshd -D"
-SS = "/usr/local/bin/ss"
-WITHOUT_SSH = rf'#!/bin/sh\n/usr/bin/ss "$@" | sed "/:{Base().ssh_port} /d"\n'
 
 BREAKS = {
     "ssh is running": outage(
         f"systemctl stop ssh && systemd-run -q {OTHER_SSHD}", "systemctl stop other-sshd; systemctl start ssh"
     ),
-    f"ssh listens on port {Base().ssh_port}": outage(f"printf '{WITHOUT_SSH}' > {SS}; chmod 755 {SS}", f"rm {SS}"),
     "answers ssh": Break(
         # it mends itself: nobody gets in to do it
         "systemd-run -q --on-active=60 --unit=mend-stranger nft delete table inet stranger; "
@@ -114,7 +110,6 @@ BREAKS = {
 
 UNIT = "primetime-base-exporter"
 EXPORTER = {
-    "http listens on port 9100": moved("primetime-base-exporter", 9100),
     "exports host metrics": commanded(UNIT, "s/--collector.loadavg//"),
     "matches the declaration": changed(
         f"/etc/systemd/system/{UNIT}.service", "$ a # by hand", f"base/exporter: {CONVERGED}*the host's exporter*"

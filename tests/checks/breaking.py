@@ -1,7 +1,7 @@
 """Helpers for the tables in this folder, which define how to make checks fail, and how to repair the cause.
 
 The table `BREAKS` in tests/checks/<role>.py has a Break for each check, by the name that `verify` shows. Checks that
-a service runs, is enabled or listens have the same Break everywhere (`generic`), unless a table has another one.
+all services share have the same Break everywhere (`generic`), unless a table has another one.
 """
 
 import importlib
@@ -237,11 +237,6 @@ def commanded(service: str, edit: str, *also: str, files: str = "true") -> Break
     command = f"sed {whole} /etc/systemd/system/{service}.service | grep ^ExecStart="
     lines = f"echo ExecStart=; {command} | sed {shlex.quote(edit)}"
     return overridden(service, lines, *also, files=files)
-
-
-def moved(service: str, port: int) -> Break:
-    """Restart a server on another port: one in Go ends when the kernel takes its socket away, and is soon up again."""
-    return replace(commanded(service, f"s/:{port}$/:{port + 10_000}/; s/:{port} /:{port + 10_000} /"), is_outage=True)
 
 
 def configured(group: str, file: str, edit: str, *also: str) -> Break:

@@ -1,12 +1,10 @@
 """How to make the checks of HBase fail."""
 
 from primetime.data.storage.hbase import admin
-from roles.hbase.settings import HbaseThrift
-from tests.checks.breaking import CONVERGED, Break, as_root, changed, closed, configured, heap, outage
+from tests.checks.breaking import CONVERGED, Break, as_root, changed, configured, heap
 from tests.conftest import Demo
 from tests.support.hbase.tools import set_time_to_live
 
-PORT = HbaseThrift().port
 SITE = "hbase-site.xml"
 STRANGER = 'sed -i "s/ $(hostname)$/ $(hostname) stranger/" /etc/hosts'
 HOSTS = f"base: {CONVERGED}Write /etc/hosts with the nodes that this host uses"
@@ -86,11 +84,6 @@ REGIONSERVER = {
 }
 
 THRIFT = {
-    # halted first: its loop would go on accepting from what is closed, and log each failure
-    f"thrift listens on port {PORT}": outage(
-        f"systemctl kill -s STOP primetime-hbase-thrift; {closed(PORT)}",
-        "systemctl restart primetime-hbase-thrift",
-    ),
     LISTED: Break(drop_a_table, converge, (DROPPED, f"hbase/master: {DIVIDED}")),
     "heap has the declared size": heap("hbase_thrift"),
     "runs as its own user": as_root("hbase_thrift", "/var/lib/hbase", "hbase"),

@@ -3,7 +3,7 @@
 import shlex
 from dataclasses import replace
 
-from tests.checks.breaking import CONVERGED, NO_FILTER, Break, changed, commanded, mode, outage, overridden
+from tests.checks.breaking import CONVERGED, NO_FILTER, Break, changed, commanded, mode, overridden
 
 FOLDER, PROXY = "/etc/primetime/jenkins", "/etc/primetime/jenkins-proxy"
 PEM = f"{PROXY}/certificate.pem"
@@ -48,12 +48,6 @@ def security(edit: str, *also: str) -> Break:
 NONSENSE = changed(f"{PROXY}/nginx.conf", "$ a nonsense", WRITTEN, LOADED)  # it would not be loaded
 
 BREAKS = {
-    "http listens on port 8080": outage(
-        "for _ in $(seq 8); do ss -K -ltn sport = :8080; done", "systemctl restart primetime-jenkins"
-    ),
-    "https listens on port 443": outage(
-        "for _ in $(seq 8); do ss -K -ltn sport = :443; done", "systemctl restart primetime-jenkins-proxy"
-    ),
     "answers over tls with its certificate": another_certificate(90, "DNS:stranger"),
     "the certificate is valid for another week": another_certificate(3, "DNS:jenkins-1,IP:127.0.0.1"),
     "refuses access without an account": security(

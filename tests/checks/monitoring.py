@@ -1,6 +1,6 @@
 """How to make the checks of monitoring fail."""
 
-from tests.checks.breaking import CONVERGED, UNDECLARED, Break, changed, commanded, moved
+from tests.checks.breaking import CONVERGED, UNDECLARED, Break, changed, commanded
 
 TARGETS = "/etc/primetime/monitoring/targets"
 WRITTEN = f"monitoring: {CONVERGED}Write Prometheus' "
@@ -18,9 +18,6 @@ UNDELIVERED = (
 BROKEN_CONFIG = "s#--config.file=[^ ]*#--config.file=/run/broken/prometheus.yml#"
 
 BREAKS = {
-    "prometheus listens on port 9091": moved("primetime-prometheus", 9091),
-    "alertmanager listens on port 9093": moved("primetime-alertmanager", 9093),
-    "prober listens on port 9115": moved("primetime-prober", 9115),
     "scrape targets match the declaration": changed(
         f"{TARGETS}/scrapes.json", 's/"node": "/&stranger-/', f"{WRITTEN}scrapes"
     ),

@@ -1,6 +1,6 @@
 """How to make the checks of Nagios fail."""
 
-from tests.checks.breaking import CONVERGED, Break, changed, mode, outage, overridden
+from tests.checks.breaking import CONVERGED, Break, changed, mode, overridden
 
 FOLDER, WEB = "/etc/primetime/nagios", "/etc/primetime/nagios-web"
 PEM = f"{WEB}/certificate.pem"
@@ -26,10 +26,6 @@ SHOWN = tuple(
 ASKED = (*SHOWN, "nagios: refuses access without the password", "nagios: the web page is read only")
 
 BREAKS = {
-    "https listens on port 8443": outage(
-        "for _ in $(seq 8); do ss -K -ltn sport = :8443; done",
-        RESTART_WEB,
-    ),
     "the configuration is valid": changed(OBJECTS, "$ a nonsense", *WRITTEN),
     "lists every host": changed(
         OBJECTS,

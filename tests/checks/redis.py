@@ -1,7 +1,7 @@
 """How to make the checks of Redis fail."""
 
 from roles.redis.settings import Redis
-from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, commanded, mode, moved
+from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, commanded, mode
 
 FOLDER = "/etc/primetime/redis"
 WRITTEN = f"redis: {CONVERGED}Write Redis' users"
@@ -78,7 +78,6 @@ BY_EXPORTER = (
 AGAIN = "systemctl restart primetime-redis-exporter"
 
 EXPORTER = {
-    "http listens on port 9121": moved("primetime-redis-exporter", 9121),
     "exports redis metrics": changed(
         PASSWORDS, 's/: "/&stranger/g', *BY_EXPORTER, "redis/exporter: the password file is private", reload=AGAIN
     ),

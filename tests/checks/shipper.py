@@ -6,7 +6,6 @@ from tests.checks.breaking import (
     KEPT,
     Break,
     changed,
-    closed,
     commanded,
     halted,
     mode,
@@ -29,8 +28,6 @@ METRICS = "metrics match the status file"
 TELLER = f"$(ss -Hltnp sport = :{Shipper.metrics_port} | grep -o 'pid=[0-9]*' | cut -d= -f2)"  # who tells metrics
 
 BREAKS = {
-    # halted first: who tells metrics is started again a second after its port is gone
-    f"metrics listens on port {Shipper.metrics_port}": halted("shipper", closed(Shipper.metrics_port)),
     METRICS: outage(f"kill -STOP {TELLER}", f"kill -CONT {TELLER}"),
     "runs as its own user": overridden("primetime-shipper", "printf '%s\\n' User=root Group=root"),
     "password files are private": mode(

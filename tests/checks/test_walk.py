@@ -1,4 +1,4 @@
-"""Makes every check of every role fail: `verify` names exactly this check and host, and exits with 3.
+"""Makes each kind of check of every role fail: `verify` names exactly this check and host, and exits with 3.
 
 During an outage (see `Break`), it may name other checks too.
 
@@ -17,6 +17,7 @@ from primetime.topology.secrets import topology as secrets
 from tests.checks.walk import (
     BACKUP,
     BESIDE,
+    EXAMPLES,
     QUICK,
     STAND_IN,
     Walked,
@@ -91,6 +92,7 @@ def test_each_check_is_tested_once() -> None:
     batched = [walk for topology in walked() for batch in batches(topology).values() for walk in batch]
     assert sorted(batched) == sorted(set(walks))
     assert batches("demo").keys() >= QUICK
+    assert set(map(str, walks)) >= EXAMPLES
 
 
 def test_the_checks_of_every_daemon_are_tested() -> None:

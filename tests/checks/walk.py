@@ -1,7 +1,6 @@
 """Breaks checks of a running cluster in batches, and compares what `verify` names."""
 
 import json
-import re
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -39,8 +38,16 @@ HEAP = "heap has the declared size"
 # These have each of them alone, which shows that none fails for the cause of another.
 SINGLY = ("redis: primetime-redis ", f"hbase_thrift: {HEAP}")
 BATCHED_FROM_TABLES = {CONVERGED.rstrip(": "), "data is private"}
-# No service needs these ports to start. `verify` waits for a closed port of a new service, so each case is slow.
-SIDE_PORT = re.compile(r"(http|metrics|ipc|prometheus|alertmanager|prober|front|jobs|viewers) listens on port")
+# One function makes these checks for every service, port and kernel setting, so only EXAMPLES are broken.
+OF_ALL_SERVICES = {"test_is_running", "test_listens_on_port", "test_is_in_effect"}
+EXAMPLES = {
+    "hbase_thrift: primetime-hbase-thrift is running",
+    "base: primetime-firewall is running",  # it has no process
+    "base: ssh is running",  # it is skipped on servers
+    "redis: redis listens on port 6379",
+    "collector: net.core.somaxconn = 4096 is in effect",
+    "redis: vm.overcommit_memory = 1 is in effect",  # a container cannot set it
+}
 # Roles that use another one, so that their Breaks could hide or undo each other.
 RELATED = {"hdfs": "hbase", "zookeeper": "hbase", "shipper": "collector", "guard": "collector", "moto": "app"}
 
@@ -82,9 +89,13 @@ unrepaired: dict[str, list[Walked]] = {}  # by topology; each later test would w
 
 @cache
 def walked() -> dict[str, list[Walked]]:
-    """Topology → all_checks that its hosts promise, and one operation of each daemon undone by hand; each once."""
+    """Topology → the checks that are broken there, and one operation of each daemon undone by hand; each once."""
     daemons = [group for group, cls in settings_classes().items() if getattr(cls, "services", ())]
-    found = [Walked("base", SSH_CHECK)] + [Walked(promise.group, promise.text) for promise in all_checks()]
+    found = [Walked("base", SSH_CHECK)]
+    for check in all_checks():
+        walk = Walked(check.group, check.text)
+        if check.function.__name__ not in OF_ALL_SERVICES or str(walk) in EXAMPLES:
+            found.append(walk)
     found += [Walked(group, CONVERGED.rstrip(": ")) for group in daemons]
     places: dict[str, list[Walked]] = {}
     for topology in ("demo", BESIDE, STAND_IN, "ha", BACKUP):
@@ -112,8 +123,6 @@ def batches(topology: str) -> dict[str, list[Walked]]:
             alike["has its declared unit"].append(walk)
         elif walk.sentence in BATCHED_FROM_TABLES:
             alike[walk.sentence].append(walk)
-        elif SIDE_PORT.match(walk.sentence) and stays_in_its_role(walk) and the_way(*walk).is_outage:
-            alike["listens on a side port"].append(walk)
         elif stays_in_its_role(walk):
             (outages if the_way(*walk).is_outage else by_role)[RELATED.get(walk.role, walk.role)].append(walk)
         else:

@@ -1,18 +1,6 @@
 """How to make the checks of the warehouse fail."""
 
-from roles.warehouse.settings import WarehouseAudience, WarehouseExporter
-from tests.checks.breaking import (
-    CONVERGED,
-    KEPT,
-    UNDECLARED,
-    Break,
-    changed,
-    commanded,
-    mode,
-    moved,
-    outage,
-    overridden,
-)
+from tests.checks.breaking import CONVERGED, KEPT, Break, changed, mode, overridden
 
 FOLDER = "/etc/primetime/warehouse"
 LOGINS = f"{FOLDER}/server/pg_ident.conf"
@@ -37,10 +25,6 @@ def configured(line: str) -> Break:
 
 
 BREAKS = {
-    "primetime-warehouse is running": outage(  # the timer may start the job at any moment, and its failure stays
-        "systemctl stop primetime-warehouse && ! systemctl start primetime-settle",
-        "systemctl start primetime-warehouse && systemctl start primetime-settle",
-    ),
     "each login can run its queries": asked(
         "REVOKE EXECUTE ON FUNCTION lane.position FROM shipper", "GRANT EXECUTE ON FUNCTION lane.position TO shipper"
     ),
@@ -100,7 +84,6 @@ BY_EXPORTER = (
 )
 
 EXPORTER = {
-    f"http listens on port {WarehouseExporter.port}": moved("primetime-warehouse-exporter", WarehouseExporter.port),
     "exports postgresql metrics": changed(
         QUESTIONS,
         "s/primetime_warehouse/stranger/",
@@ -117,11 +100,6 @@ BY_TOKEN = (
 )
 
 AUDIENCE = {
-    f"viewers listens on port {WarehouseAudience.port}": commanded(
-        "primetime-audience",  # whose unit waits for the right port
-        f"s/--port {WarehouseAudience.port} /--port {WarehouseAudience.port + 10_000} /; a ExecStartPost=",
-        UNDECLARED,
-    ),
     "answers requests with the token": changed(
         TOKEN, "s/^/x/", *BY_TOKEN, reload="systemctl restart primetime-audience"
     ),

@@ -22,7 +22,6 @@ def deaf(port: int) -> Break:
 
 
 BREAKS = {
-    f"election listens on port {Zookeeper.election_port}": deaf(Zookeeper.election_port),
     f"peer has exactly one listener on port {Zookeeper.peer_port}": deaf(Zookeeper.peer_port),
     "answers ruok": configured("zookeeper", "zoo.cfg", words("srvr,mntr")),
     "is leader or follower": halted("zookeeper"),  # no setting keeps it from answering this command
