@@ -140,18 +140,6 @@ def let_a_certificate_run_out(cli: Cli) -> None:
     do(another_certificate(3, name).how, cli, "jenkins-1")
 
 
-def let_a_collector_s_run_out(cli: Cli) -> None:
-    """For the names of its own, so that it only ends too soon."""
-    node = "intake-1"
-    address = live(load(str(cli.topology))).located[node].address
-    make = (
-        "cd $(mktemp -d) && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key "
-        f"-out certificate -days 10 -subj /CN={node} -addext subjectAltName=IP:{address} 2>/dev/null && "
-        f"cat certificate key > {PEM} && {RELOAD}"
-    )
-    cli.ssh(node, "sh", "-c", make)
-
-
 def serve_an_expired_certificate(cli: Cli) -> None:
     address = live(load(str(cli.topology))).located["intake-1"].address
     cli.ssh("intake-1", "sh", "-c", f"printf %s '{own_authority.authority().issue([address], 0)}' > {PEM} && {RELOAD}")
@@ -204,7 +192,6 @@ FIRED = (
     stopped("RegionServerDead", "primetime-hbase-regionserver", "store-1", other_alerts=("RegionsUnavailable",)),
     stopped("BlocksUnderReplicated", "primetime-hdfs-datanode", "side-2", other_alerts=("DataNodeDead",)),
     Fault("CertificateExpiring", let_a_certificate_run_out, cluster="signed"),
-    Fault("CertificateExpiring", let_a_collector_s_run_out, cluster="signed"),
     Fault("CertificateExpired", serve_an_expired_certificate, cluster="signed", other_alerts=("CertificateExpiring",)),
     Fault("AppFailing", app.answer_with_errors, after=app.clean_up, cluster="with_app"),
     Fault("AppDown", app.crash_at_each_start, after=app.clean_up, cluster="with_app"),

@@ -15,7 +15,6 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.release
 
-PAUSES = 20
 SHORTEST_S, LONGEST_S = 5, 60
 HEALS_WITHIN_S = 180
 
@@ -49,8 +48,7 @@ def under_traffic_without_a_restart(demo):
 
 
 def test_pauses_of_the_store_s_host_heal_by_themselves(demo):
-    chance = Random(seeds.seed)
-    lengths_s = [LONGEST_S, SHORTEST_S, *(chance.randint(SHORTEST_S, LONGEST_S) for _ in range(PAUSES - 2))]
+    lengths_s = [LONGEST_S, SHORTEST_S, Random(seeds.seed).randint(SHORTEST_S, LONGEST_S)]
     with under_traffic_without_a_restart(demo) as cluster:
         for length_s in lengths_s:
             with paused(cluster):

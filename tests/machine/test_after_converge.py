@@ -4,6 +4,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from primetime.core.waiting import FACTOR_VARIABLE
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.logs.query import STORE_FOLDER
@@ -76,12 +77,14 @@ def test_a_dry_run_names_each_limit_that_falls_below_its_use(cluster):
     assert [key for key in limits if key not in str(warnings)] == []
 
 
-def test_a_script_lowers_the_limit_of_redis_only_with_its_answer_and_verify_then_fails(cluster):
+def test_a_script_lowers_the_limit_of_redis_only_with_its_answer_and_verify_then_fails(cluster, monkeypatch):
     with client_of(live(load(str(cluster.topology)))) as client:
         client.set("large", "x" * (4 << 20))
     with declaring(cluster, {"redis_maxmemory_mb": 2, "redis_extra_lines": ["timeout 300"]}):
         assert cluster.run("converge", "--yes", check=False).returncode == 2
-        warnings = cluster.run("converge", "--accept", "lower-limit").stderr
+        with monkeypatch.context() as patch:
+            patch.setenv(FACTOR_VARIABLE, "1")  # it waits for Redis until its time limit
+            warnings = cluster.run("converge", "--accept", "lower-limit").stderr
         assert "live counts would stop" in warnings and "not ready" in warnings
         failed = cluster.json("verify", "--role", "redis", check=False)["failed"]
     assert [finding["promise"] for finding in failed] == ["accepts writes"]

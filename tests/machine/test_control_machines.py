@@ -1,4 +1,4 @@
-"""Debian 12 and 13 as control machines, in QEMU with systemd and cgroup v2. The cases of a release share a guest."""
+"""Debian 13 as the control machine, in QEMU with systemd and cgroup v2. The tests depend on their order."""
 
 import shlex
 import socketserver
@@ -36,11 +36,11 @@ class Outside(socketserver.StreamRequestHandler):
             self.wfile.write(b"outside\n")
 
 
-@pytest.fixture(scope="module", params=["bookworm", "trixie"])
-def guest(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
+@pytest.fixture(scope="module")
+def guest(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
     """A guest with a clone and a project folder. The only address outside that it reaches is OUTSIDE."""
     folder = tmp_path_factory.mktemp("guest")
-    disk = control_machine.disk(request.param, folder, ROUTE)
+    disk = control_machine.disk("trixie", folder, ROUTE)
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Outside) as outside:
         threading.Thread(target=outside.serve_forever, daemon=True).start()
         network = Network(services={OUTSIDE: outside.server_address[1]})

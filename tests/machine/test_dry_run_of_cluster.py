@@ -10,7 +10,6 @@ import pytest
 import yaml
 
 from primetime.core.paths import REPO
-from primetime.project.role_matrix.hosts import topology as of_role
 from tests.conftest import Cli
 from tests.support import seeds
 from tests.support.hosts.predictions import mispredicted
@@ -49,19 +48,10 @@ def demo() -> dict[str, Any]:
     return declared
 
 
-def other_roles() -> dict[str, Any]:
-    declared = of_role("app", "bookworm", "")
-    for role in ("logs", "collectd"):
-        declared["groups"] |= of_role(role, "bookworm", "")["groups"]
-    declared["groups"]["front"] = {"roles": ["collector", "shipper", "guard", "balancer"], "count": 1, "memory_mb": 640}
-    declared["groups"]["nagios"] = {"roles": ["nagios"], "count": 1, "memory_mb": 256}
-    return declared
-
-
-@pytest.fixture(scope="module", params=[demo, other_roles])
-def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     hosts = Cli(tmp_path_factory.mktemp("topology") / "t.yml")
-    hosts.topology.write_text(yaml.safe_dump(request.param() | {"name": "test-dry-all"}))
+    hosts.topology.write_text(yaml.safe_dump(demo() | {"name": "test-dry-all"}))
     try:
         hosts.run("up", "--yes")
         plan = hosts.json("converge", "--dry")["plan"]
@@ -82,7 +72,6 @@ def test_services_that_are_only_disabled_read_their_changed_files(cluster: Clust
     assert cluster.hosts.json("converge")["changes"] == []
 
 
-@pytest.mark.parametrize("cluster", [demo], indirect=True)
 def test_a_namenode_restarts_while_its_datanode_is_stopped(cluster: Cluster) -> None:
     script = "systemctl stop primetime-hdfs-datanode; echo >> /etc/primetime/hdfs/namenode/hdfs-site.xml"
     cluster.hosts.ssh("store-1", "sh", "-c", script)

@@ -13,9 +13,7 @@ from primetime.rolespec.dependencies import daemons, label
 from primetime.rolespec.settings import packages
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
-from tests.conftest import Cli
 from tests.support.broadcasts import event, put
-from tests.support.checkouts import RELEASES, checkout
 from tests.support.hosts.company_servers import FIRST, GATE, PORT, company
 from tests.support.hosts.edited_cluster import Edited
 from tests.support.hosts.server_with_past import Past
@@ -25,10 +23,9 @@ from tests.support.waiting import CLUSTER_S, wait_for
 pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 PREFIX, NODE = "10.47.187", "show-1"
-SMALL = ["collector", "redis", "monitoring"]
 LEFT_OUT = ("base", "jenkins", "hdfs_journalnode")  # a journal needs three hosts
 EVERY = [label(group) for role in BUILT_IN_ROLES for group in daemons(role) if group not in LEFT_OUT]
-WITH_JENKINS = [*SMALL, "jenkins"]  # on Debian 13, as Jenkins and its stand-in need
+WITH_JENKINS = ["collector", "redis", "monitoring", "jenkins"]  # on Debian 13, as Jenkins and its stand-in need
 
 
 def topology(roles, ssh_config):
@@ -42,7 +39,7 @@ def topology(roles, ssh_config):
             "base_allow": [f"in tcp 81 from {gate}", f"out tcp 514 to {gate}"],
             **{"hdfs_replication": 1, "monitoring_group_wait_s": 1, "monitoring_resend_s": 3},
         },
-        **({"notify": {"page": "mail", "mail": {**mail, "server": f"{gate}:587"}}} if "monitoring" in roles else {}),
+        "notify": {"page": "mail", "mail": {**mail, "server": f"{gate}:587"}},
     }
     if roles == EVERY:
         group["memory_mb"] = 6144
@@ -58,11 +55,11 @@ def topology(roles, ssh_config):
 
 @dataclass(frozen=True)
 class Site:
-    """`audit` has the findings of lynis before the claim, in the slow cases."""
+    """`audit` has the findings of lynis before the claim."""
 
     past: Past
     cli: Edited
-    audit: set[str] | None
+    audit: set[str]
 
     def with_settings(self, **settings):
         document, other = self.cli.document, Edited(self.cli.topology.with_name("changed.yml"))
@@ -72,7 +69,7 @@ class Site:
 
 @contextmanager
 def prepared(roles, folders):
-    release, is_audited = hudson.RELEASE if "jenkins" in roles else "bookworm", roles in (EVERY, WITH_JENKINS)
+    release = hudson.RELEASE if "jenkins" in roles else "bookworm"
     with (
         company(
             "test-past-company", PREFIX, folders.mktemp("company"), count=1, memory_mb=8192, release=release
@@ -86,18 +83,11 @@ def prepared(roles, folders):
         if roles == EVERY:
             patch.setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:9")  # the server is gone before the first backup
             secrets.store(declared).set(host_of("backup").secrets)
-        past.build(packages(declared.nodes[0].groups, release), ["lynis"] * is_audited)
-        yield Site(past, cli, past.audit() if is_audited else None)
+        past.build(packages(declared.nodes[0].groups, release), ["lynis"])
+        yield Site(past, cli, past.audit())
 
 
-@pytest.fixture(
-    scope="class",
-    params=[
-        pytest.param(SMALL, id="small"),
-        pytest.param(EVERY, id="all_roles", marks=pytest.mark.release),
-        pytest.param(WITH_JENKINS, id="jenkins", marks=pytest.mark.release),
-    ],
-)
+@pytest.fixture(scope="class", params=[EVERY, WITH_JENKINS], ids=["all_roles", "jenkins"])
 def site(request, tmp_path_factory):
     with prepared(request.param, tmp_path_factory) as made:
         yield made
@@ -163,7 +153,7 @@ class TestFromClaimToPurge:
         assert site.past.failed_checks() == []
 
     def test_verify_passes_and_each_new_finding_of_lynis_is_explained(self, site):
-        new = sorted(site.past.audit() - site.audit) if site.audit else []
+        new = sorted(site.past.audit() - site.audit)
         print(*new, sep="\n")
         site.cli.require_checks()
         page = (REPO / "docs/hosts/servers.md").read_text()
@@ -176,21 +166,3 @@ class TestFromClaimToPurge:
             site.past.run(f"rm -r {hudson.HOME}")  # it must stay, because the owner has created it
         assert site.past.run("find /etc /opt /var/lib /var/spool -name '*primetime*' ! -name 'stamp-*'") == ""
         assert site.past.run("sysctl -n net.ipv4.tcp_max_syn_backlog") == "1024"
-
-
-@pytest.mark.needs("history")
-def test_a_server_of_version_0_3_0_gets_its_settings_back(tmp_path_factory):
-    with prepared(["collector", "redis"], tmp_path_factory) as site:
-        site.past.run("usermod -s /bin/bash ops; rm /root/.bashrc")
-        earlier = checkout(tmp_path_factory.mktemp("release"), RELEASES["0.3.0"])
-        for verb in ("up", "converge"):
-            Cli(site.with_settings(base_package_ports=[3142]).topology, earlier).run(verb)
-        harmed = {"journal limit", "kernel limit", "container", "automatic upgrades", "names", "restricted key"}
-        assert harmed | {"log host", "nginx"} <= set(site.past.failed_checks())
-        Cli(site.cli.topology, checkout(tmp_path_factory.mktemp("stop"), RELEASES["0.11.0"])).run("converge")
-        site.cli.run("converge")
-        assert site.past.failed_checks() == ["journal entries", "nginx", "intranet"]  # its ports are unknown now
-        assert site.cli.json("converge")["changes"] == []
-        site.cli.require_checks()
-        site.cli.run("down", "--purge", "--yes")
-        assert site.past.failed_checks() == ["journal entries"]

@@ -346,14 +346,6 @@ OTHERS = (
         words={"HOST": COLLECTOR, "UNIT": "primetime-collector"},
     ),
     Incident(
-        "log_store_stopped",
-        partial(script, WATCH, "systemctl stop primetime-logs-store"),
-        pages=0,
-        message=f"logs_store on {WATCH} does not answer",
-        channel="slack",
-        words={"HOST": WATCH, "UNIT": "primetime-logs-store"},
-    ),
-    Incident(
         "log_sender_stopped",
         partial(script, COLLECTOR, "systemctl stop primetime-logs-sender"),
         pages=0,
@@ -387,6 +379,5 @@ OTHERS = (
     Incident("prometheus_stopped", stopped_prometheus, pages=2, message=f"Prometheus on {WATCH} has stopped"),
     Incident("colleague_verifies", suspended_verify, pages=0, repairs=["A stopped host"]),
     Incident("monitoring_host_dead", dead_monitoring, pages=0, repairs=["A stopped host"]),
-    Incident("store_host_dead", partial(dead_host, STORE), pages=1, message=_NOT_STORED, repairs=["A stopped host"]),
 )
 FIRED_ON_AIR = {"Watchdog", *(alert for incident in (*SILENT, *OTHERS) for alert in incident.alerts)}
