@@ -159,7 +159,7 @@ class Project:
         return live(load(str(self._observer)))
 
 
-SLIPS = ("none", "edited", "broken", "renamed", "copied", "outdated", "empty variable", "another folder", "two at once")
+SLIPS = ("edited", "broken", "renamed", "copied", "outdated", "empty variable", "another folder", "two at once")
 
 
 @contextmanager

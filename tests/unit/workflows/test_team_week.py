@@ -13,10 +13,10 @@ from tests.support.guarded_cluster import GuardedCluster
 pytestmark = pytest.mark.merge
 
 # With few recent commits, the trails begin within the week, as they do in an old project.
-LONG = [pytest.param(*case, marks=pytest.mark.release) for case in ((1, 3, RECENT_COMMITS), (2, 2, 4))]
+OLD_PROJECT = pytest.param(2, 2, 4, marks=pytest.mark.release)
 
 
-@pytest.mark.parametrize(("seed", "rounds", "recent_commits"), [(0, 1, RECENT_COMMITS), *LONG])
+@pytest.mark.parametrize(("seed", "rounds", "recent_commits"), [(0, 1, RECENT_COMMITS), OLD_PROJECT])
 def test_a_converge_is_refused_exactly_if_it_undoes_an_unseen_edit(
     seed, rounds, recent_commits, tmp_path, monkeypatch, capsys, no_local_hosts
 ):

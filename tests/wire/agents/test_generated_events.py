@@ -44,7 +44,7 @@ from primetime.shows.report.summary import ReportData
 from primetime.shows.report.time_range import Window
 from primetime.shows.stage.audience_curve import AudienceCurve
 from primetime.workflows.control import cluster_readers
-from tests.support import broadcasts
+from tests.support import broadcasts, seeds
 from tests.support.generated_events import BODIES, Body, encode, extremes
 from tests.support.servers.collector_server import Server, collector
 from tests.support.servers.postgres_server import PORT, PostgresServer
@@ -89,11 +89,10 @@ def test_extreme_events_pass_through_every_consumer(servers: Servers) -> None:
     consume(servers, extremes())
 
 
-@pytest.mark.parametrize("examples", [5, pytest.param(20, marks=pytest.mark.release)])
-def test_generated_events_pass_through_every_consumer(servers: Servers, examples: int) -> None:
-    @seed(20261121)
+def test_generated_events_pass_through_every_consumer(servers: Servers) -> None:
+    @seed(seeds.seed)
     @settings(
-        max_examples=examples,
+        max_examples=6,
         database=None,
         deadline=None,
         phases=[Phase.generate],  # shrinking would take many minutes

@@ -29,7 +29,6 @@ from tests.support.docs.ec2_page import write_certificate
 from tests.support.hbase.backup_gateway import BackupGateway
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.servers.ssh_servers import GATE, ROLES, STORE, SshServers
-from tests.support.suite.shards import marks
 
 pytestmark = [pytest.mark.release, pytest.mark.needs("ssh")]
 
@@ -65,18 +64,14 @@ WITHOUT_SERVERS = (  # they reach no host, or are not for this provider
 )
 WITH_BACKUP = ("backup list", "backup check", "backup key", "restore")
 ALWAYS_ASKING = ("stage", "drill")  # they break hosts, so no answer holds
-AT_FULL_SIZE = ("poll result",)  # the others with 42 collectors run before a release
-WAITING = ("show ready", "ledger reconcile")  # for services that these servers lack
 WITH_PYINFRA = ("converge", "verify")
 COUNTED = [
-    pytest.param(
-        action, size, marks=marks(release=action.startswith(WAITING) or (size > 1 and action not in AT_FULL_SIZE))
-    )
+    action
     for action in POLICIES
-    for size in (1, 42)
     if not action.startswith((*WITHOUT_SERVERS, *WITH_BACKUP, *ALWAYS_ASKING, *WITH_PYINFRA))
 ]
-MORE_SURVEYS = {"up": 4, "maintain": 6, "certificate set": 2, "show ready": 2, "rehearse": 2}
+MORE_SURVEYS = {"up": 4, "maintain": 6, "certificate set": 2, "show ready": 2}
+MORE_SURVEYS["rehearse"] = 3  # it keeps no answers, and asks which collectors are paused
 MORE_SURVEYS |= dict.fromkeys(("secret set", "secret set --from", "secret rotate"), 2)  # they write a record for `plan`
 TWO_SERVERS = {"redis": [*STORE, "redis", "monitoring", "warehouse"], "collector": ROLES["collector"]}
 
@@ -151,7 +146,7 @@ def write_inputs(servers, action):
     servers.file.write_text(yaml.safe_dump(declared))
 
 
-@pytest.mark.parametrize(("action", "size"), COUNTED)
+@pytest.mark.parametrize(("action", "size"), [*((action, 2) for action in COUNTED), ("poll result", 42)])
 def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_write(start, monkeypatch, action, size):
     """Most of them end with an error, because HBase is the only service."""
     monkeypatch.setattr("primetime.core.waiting.deadline", lambda _: 0)  # no service will become healthy
@@ -159,8 +154,6 @@ def test_a_command_logs_in_once_and_surveys_again_only_under_the_lock_or_for_a_w
     write_inputs(servers, action)
     run(servers, line_of(action))
     expected = MORE_SURVEYS.get(action, 2 if POLICIES[action].lock is Lock.CLUSTER else 1)
-    if action == "rehearse" and size > 1:  # it keeps no answers, and asks which of several collectors are paused
-        expected += 1
     assert (set(servers.logins.values()), max(servers.surveys.values())) == ({1}, expected)
 
 

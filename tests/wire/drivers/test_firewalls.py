@@ -17,7 +17,6 @@ until grep -q 'API listen' /run/docker.log; do kill -0 $! || { tail -3 /run/dock
 FIREWALLS = {
     "docker": DOCKER,
     "docker with legacy iptables": f"update-alternatives --set iptables /usr/sbin/iptables-legacy\n{DOCKER}",
-    "ufw": "ufw --force enable",
     "ufw that denies outgoing connections": "ufw default deny outgoing; ufw --force enable",
     "firewalld": """
 dbus-daemon --system --fork

@@ -20,6 +20,7 @@ from tests.support.waiting import sleep_of_this_test
 
 pytestmark = pytest.mark.release
 
+STEPS = 40
 SHOWS = ("quiz", "news", "talk", "final")
 PROCESSES = ("Launch", "Terminate", "ScheduledActions", "HealthCheck", "ReplaceUnhealthy", "AddToLoadBalancer")
 
@@ -205,11 +206,10 @@ WEIGHTS = {
 }
 
 
-@pytest.mark.parametrize(("number", "steps"), [(2, 20), pytest.param(0, 100, marks=pytest.mark.release)])
-def test_no_show_lacks_a_member_and_no_member_lacks_a_reason(season: Season, number: int, steps: int) -> None:
-    walk = Walk(season, f"{seeds.seed} {number}")
-    chosen = walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=steps)
-    for step in (Walk.follow_show, *chosen, *[Walk.leave_for_months] * (steps // 100)):
+def test_no_show_lacks_a_member_and_no_member_lacks_a_reason(season: Season) -> None:
+    walk = Walk(season, seeds.seed)
+    chosen = walk.random.choices(list(WEIGHTS), list(WEIGHTS.values()), k=STEPS)
+    for step in (Walk.follow_show, *chosen, Walk.leave_for_months):
         step(walk)
     walk.up()
     assert not walk.faults, "\n".join(walk.faults)

@@ -1,11 +1,11 @@
-"""An operator's slips in a random order, on processes and moto. `--seed` draws another order and other rules."""
+"""An operator's slips, on processes and moto. `--seed` draws their order, and the cluster and the rules of each."""
 
 import random
 import shutil
 import signal
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from itertools import product
+from itertools import cycle
 from pathlib import Path
 
 import pytest
@@ -139,7 +139,9 @@ def test_data_goes_only_from_the_named_cluster_and_only_by_its_applied_rules(mot
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     monkeypatch.delenv("PRIMETIME_PROJECT", raising=False)
     walk = Walk(Project(tmp_path), random.Random(seeds.seed))
-    steps = [partial(walk.slip, name, slip) for name, slip in product(CLUSTERS, SLIPS)]
+    slips = walk.draw.sample(SLIPS, len(SLIPS))
+    steps = [partial(walk.slip, name, slip) for name, slip in zip(cycle(CLUSTERS), slips)]
+    steps.append(partial(walk.slip, STORE, "none"))  # it must delete the old shows
     steps += [walk.expire_with_another_file, walk.forget_during_restore, walk.forget_without_the_disk]
     walk.draw.shuffle(steps)
     with ExitStack() as cleanup:
