@@ -27,9 +27,9 @@ pytestmark = pytest.mark.release  # needs browsers
 SIZES = {"phone": (320, 568), "upright": (768, 1024), "tablet": (1024, 768), "laptop": (1280, 720)}
 SHORT = "Who should win <b>tonight</b>?"
 LONG = (
-    "Welche Stadt soll nach der Publikumsentscheidung den nächsten Bundesgesangswettbewerb ausrichten, wenn Sie dabei "
-    "auch die Veranstaltungsinfrastruktur und die Übernachtungsmöglichkeiten berücksichtigen?"
-)[-200:]
+    "Welche Stadt soll nach der Publikumsentscheidung den nächsten Bundesgesangswettbewerb ausrichten, wenn Sie auch "
+    "die Veranstaltungsinfrastruktur und die Übernachtungsmöglichkeiten berücksichtigen?"
+)
 CITIES = (
     "Berlin,Hamburg,München,Köln,Frankfurt am Main,Stuttgart,Düsseldorf,Leipzig,Dortmund,Essen,Bremen,Dresden,Hannover,"
     "Nürnberg,Duisburg,Bochum,Wuppertal,Bielefeld,Mönchengladbach,Garmisch-Partenkirchen"

@@ -94,7 +94,7 @@ function files({ result, round }, isCurrent) {
 }
 
 function heading(poll) {
-  const names = [poll.question && poll.name, poll.round > 1 && t("notary.round", { number: poll.round })]
+  const names = [poll.question && t("desk.named", { name: poll.name }), poll.round > 1 && t("notary.round", { number: poll.round })]
   const labels = [
     element("b", "state", t(`desk.is_${poll.state}`)),
     poll.is_rehearsal && element("b", "banner", t("poll.rehearsal")),
