@@ -5,7 +5,8 @@ from io import BytesIO
 
 import pytest
 
-from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.polls import in_hbase, in_redis
+from primetime.shows.polls import results
 from primetime.shows.polls.clocks import TOLERANCE_MS
 from primetime.shows.stage.desk import orders, poll_view
 from tests.support.desk import DeskStudio, Person
@@ -145,6 +146,37 @@ def test_a_terminal_s_closing_waits_for_a_press_and_its_hold_reaches_every_link(
     watcher.sees(state="closed", cause=None)
     assert studio.poll("result", "--as-counted").data["final"]
     assert watcher.sees(state="final")["result"]["doubts_could_decide"]
+
+
+def test_lost_votes_hold_a_result_back_also_after_their_loss_is_accepted(studio, anna):
+    studio.order(anna, "open")
+    send_without_shipping(studio, "a")
+    studio.poll("close")
+    studio.terminate("collector-1")
+    studio.volumes.clear()
+    anna.sees(state="closed")
+    studio.order(anna, "result")
+    anna.sees(state="held", cause="loss")
+    assert studio.run("ledger", "accept", "--yes").code == 0
+    assert "votes may be missing" in studio.poll("result", "--as-counted").text
+    assert not anna.sees(state="final")["result"]["is_proved"]
+
+
+def test_no_note_outlives_a_poll_that_was_deleted_during_its_count(studio, monkeypatch):
+    studio.poll("open")
+    vote(studio, first="a")
+    studio.poll("close")
+    count = results.count_and_compare
+
+    def count_and_delete(*arguments, **named):
+        counted = count(*arguments, **named)
+        in_hbase.remove_show(studio.hbase, studio.show)
+        in_redis.remove_show(studio.server.client("controller"), studio.show)
+        return counted
+
+    monkeypatch.setattr(results, "count_and_compare", count_and_delete)
+    assert "the poll was deleted during the count" in studio.poll("result").text
+    assert in_hbase.read(studio.hbase, studio.show) == {}
 
 
 def test_late_votes_for_one_poll_do_not_hold_back_the_next_and_the_screen_follows(studio, anna, monkeypatch):

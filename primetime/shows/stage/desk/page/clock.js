@@ -7,7 +7,7 @@ const DAY_S = 86400
 const TICK_MS = 100
 const OF_DAY = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" }
 let aheadMs = 0 // of performance.now()
-let timeZone
+let formats = null // of the show's zone. They are costly to create
 
 export const now = () => performance.now() + aheadMs
 
@@ -15,18 +15,27 @@ export const now = () => performance.now() + aheadMs
 export function setClock(state) {
   const measuredMs = state.now_ms - performance.now()
   if (measuredMs > aheadMs || measuredMs < aheadMs - 1000) aheadMs = measuredMs
-  timeZone = state.zone ?? undefined
+  if (formats?.zone !== state.zone) formats = formatsOf(state.zone)
 }
 
-export const timeOfDay = (ms) => new Intl.DateTimeFormat("en-GB", { timeZone, ...OF_DAY }).format(ms)
+function formatsOf(zone) {
+  const format = (locale, style) => new Intl.DateTimeFormat(locale, { timeZone: zone ?? undefined, ...style }).format
+  return {
+    zone,
+    timeOfDay: format("en-GB", OF_DAY),
+    dayAndMinute: format(t("language.dates"), { weekday: "short", hour: "2-digit", minute: "2-digit" }),
+    date: format(t("language.dates"), { day: "numeric", month: "short" }),
+  }
+}
 
-export const dayAndMinute = (ms) =>
-  new Intl.DateTimeFormat(t("language.dates"), { timeZone, weekday: "short", hour: "2-digit", minute: "2-digit" }).format(ms)
+const timeOfDay = (ms) => formats.timeOfDay(ms)
+
+export const dayAndMinute = (ms) => formats.dayAndMinute(ms)
 
 // A time of another day has its date.
 export function moment(ms) {
-  const date = new Intl.DateTimeFormat(t("language.dates"), { timeZone, day: "numeric", month: "short" })
-  return date.format(ms) === date.format(now()) ? timeOfDay(ms) : `${date.format(ms)} ${timeOfDay(ms)}`
+  const date = formats.date(ms)
+  return date === formats.date(now()) ? timeOfDay(ms) : `${date} ${timeOfDay(ms)}`
 }
 
 // The nearest instant with a time of day like "20:35" or "20:35:10".
