@@ -146,22 +146,25 @@ class Gallery:
         return choices
 
     def run_timed_poll(self, poll):
-        self.anna.order(poll, "open", lasts="30")
-        self.anna.is_in_state(poll, "open")
+        self.anna.order(poll, "open", lasts="600")
+        self.all_see(poll, "open")
         choices = self.vote(poll, "abbcb")
         self.watcher.shows("#current .time", "CLOSES IN")
+        self.carl.order(poll, "timer", after="30")
         self.assert_result(poll, "final", choices)
-        assert "0:30" in self.carl.text("#current .time")
         return choices
 
-    def run_poll_that_is_closed_too_early(self, poll):
+    def run_poll_that_is_closed_too_early(self, poll, cluster):
+        """The count waits for the shipper, so Carl has time to undo the close on any machine."""
         self.anna.order(poll, "open")
         self.all_see(poll, "open")
+        cluster.ssh("collector-1", "systemctl stop primetime-shipper")
         choices = self.vote(poll, "aab")
         self.anna.order(poll, "close")
+        self.all_see(poll, "counting")
         self.carl.order(poll, "undo")
-        self.carl.shows("#current .marks", "Closes")
         self.all_see(poll, "open")
+        cluster.ssh("collector-1", "systemctl start primetime-shipper")
         more = {viewer(number): "b" for number in range(90, 150)}
         self.send(poll, more, 3000)
         self.watcher.shows("#current .total", "150")
@@ -221,7 +224,7 @@ def test_two_producers_run_an_evening_and_nobody_else_changes_anything(cluster, 
         gallery.rehearse("heat")
         assert_files(cluster, page, "heat", 2, gallery.run_plain_poll("heat"), tmp_path)
         assert_files(cluster, page, "semi", 1, gallery.run_timed_poll("semi"), tmp_path)
-        assert_files(cluster, page, "final", 1, gallery.run_poll_that_is_closed_too_early("final"), tmp_path)
+        assert_files(cluster, page, "final", 1, gallery.run_poll_that_is_closed_too_early("final", cluster), tmp_path)
 
         page.order("encore", "open", lasts="600")
         page.is_in_state("encore", "open")
