@@ -21,6 +21,7 @@ OUTSIDE = {
     "../README.md": "start.md",
     "../CHANGELOG.md": "changes.md",
     "../CONTRIBUTING.md": "contributing.md",
+    "../DESIGN.md": "design.md",
     "../tests/README.md": "slow-tests.md",
 }
 LINK = re.compile(r"\[([^\]]*)\]\((?!https?:)([^)#\s]+)(#[^)\s]*)?\)")

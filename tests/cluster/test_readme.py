@@ -32,7 +32,7 @@ class Reader:
     def type(self, *lines: str) -> str:
         for line in lines:
             self.untyped.remove(line)
-        return self.machine.run(*(line.replace("<this repository>", str(REPO)) for line in lines))
+        return self.machine.run(*(line.replace("clone URL", f"clone {REPO}") for line in lines))
 
     def save(self, name: str, text: str) -> None:
         (self.machine.project / name).parent.mkdir(parents=True, exist_ok=True)

@@ -94,7 +94,7 @@ def shell(tmp_path: Path) -> Iterator[Shell]:
 def take(shell: Shell, step: Step) -> str:
     """Type a command, or make and commit an edit."""
     text = re.sub("|".join(FEWER_HOSTS), lambda found: FEWER_HOSTS[found[0]], step.text)
-    text = text.replace(".staging:", f".{NAME}:")
+    text = text.replace(".small:", f".{NAME}:")
     if not step.place:
         may_hang_up = " || [ $? = 255 ]" if text.endswith("reboot") else ""
         return shell.run(text + may_hang_up)

@@ -151,7 +151,7 @@ def test_postgresql_starts_again_without_a_missing_library_and_the_change_stays_
         assert on(project, "box-1", "primetime-psql -Atc 'SELECT 1'") == "1"
         assert ("box-1", "Warehouse | Write postgresql.conf") in pending(project)
         assert "warehouse_properties" in project.shell("primetime plan").stdout
-    assert_shown("docs/run/converge.md", error, "pg_cron")
+    assert_shown("docs/run/change.md", error, "pg_cron")
     assert error.count('could not access file "pg_cron"') == 1
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from primetime.core.paths import REPO
 from tests.support.slow_rehearsals import untimed
 
-OUTSIDE_DOCS = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "tests/README.md")
+OUTSIDE_DOCS = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "DESIGN.md", "tests/README.md")
 BLOCK = re.compile(r"^( *)```([^\n]*)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 
 

@@ -9,11 +9,11 @@ from primetime.core.paths import REPO
 from tests.support.docs.documented import blocks, texts
 
 PAGE = "docs/run/first-show.md"
-SERVERS_PAGE, APP_PAGE = "docs/hosts/servers-production.md", "docs/develop/app-production.md"
+SERVERS_PAGE, APP_PAGE = "docs/hosts/servers-production.md", "docs/develop/apps.md"
 NAME, KEY = "tv-production", "ssh-ed25519 AAAAC3Nz..."  # as they stand on the page
 EC2, STAGING = texts(PAGE, "yaml")
 [SERVERS] = texts(SERVERS_PAGE, "yaml")
-_APP, _APP_ON_EC2, _APP_ON_SERVERS = texts(APP_PAGE, "yaml")
+_APP, _APP_ON_EC2, _APP_ON_SERVERS = texts(APP_PAGE, "yaml")[-3:]
 # The lines that set all secrets and apply a topology, after their `export`.
 [APPLY] = [block.commands[1:] for block in blocks(REPO / SERVERS_PAGE) if block.commands[0].startswith("export ")]
 

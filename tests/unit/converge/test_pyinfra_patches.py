@@ -54,7 +54,7 @@ def test_the_patched_functions_are_unchanged(name: str) -> None:
     digest = hashlib.sha256(str(ast.get_source_segment(source, found[0])).encode()).hexdigest()[:12]
     assert digest == KNOWN[name], (
         f"pyinfra {pyinfra.__version__} has changed {name}: read it, adapt primetime/converge/pyinfra_patches.py, run "
-        f"the tests that docs/design.md names, then write {digest} here"
+        f"the tests that DESIGN.md names, then write {digest} here"
     )
 
 

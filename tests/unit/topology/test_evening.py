@@ -92,7 +92,7 @@ def test_a_rate_needs_the_same_stores_and_spools_however_long_it_lasts():
 
 def test_plan_and_show_capacity_print_the_sizes_of_the_manual(tmp_path, capsys):
     (file := tmp_path / "t.yml").write_text(text_of(keep_shows=20, polls=SIX_POLLS))
-    [shown] = re.findall(r"(?s)```text\n(show quiz has .*?)\n```", (REPO / "docs/run/sizing.md").read_text())
+    [shown] = re.findall(r"(?s)```text\n(show quiz has .*?)\n```", (REPO / "docs/run/first-show.md").read_text())
     assert shown in "\n".join(plan_warnings(load(str(file))))
     assert _run(["show", "capacity", "-t", str(file)], Console()) == 0 and shown in capsys.readouterr().out
     assert _run(["show", "capacity", "-t", str(file), "--json"], Console(True)) == 0
