@@ -6,8 +6,9 @@ Its text is sent to the host, so it imports only the standard library of Python 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from fnmatch import fnmatchcase
+from functools import cache
 from pathlib import Path
 
 from primetime.converge.put_back import kept_files
@@ -17,12 +18,19 @@ ROOT = Path("/")
 OTHERS = "packages"  # in the place of a role, for the folders that none declares
 _DERIVED_NAMES = ("__pycache__", ".cache", ".npm", "node_modules")
 _SIGNS_OF_DERIVED_FOLDERS = ("CACHEDIR.TAG", "pyvenv.cfg")
-# A service keeps its data under its own account, unless systemd or Docker makes the folder for it.
-_OF_ACCOUNTS = ("var/lib/*", "var/www/*", "srv/*", "opt/*", "home/*")
-_OF_ROOT = ("var/lib/private/*", "var/lib/docker/volumes/*/_data")
+# Everything in these counts, and in each folder at the top that Debian does not have, such as /data.
+_OF_PEOPLE = ("var/www/*", "var/backups/*", "srv/*", "opt/*", "home/*", "root/*", "mnt/*", "media/*")
+_OF_DEBIAN = (
+    *("bin", "boot", "dev", "etc", "home", "lib*", "lost+found", "media", "mnt", "opt", "proc", "root", "run"),
+    *("sbin", "snap", "srv", "sys", "tmp", "usr", "var"),
+)
+# A service keeps its data in /var/lib under its own account, unless systemd or Docker makes the folder for it.
+_OF_SERVICES = ("var/lib/private/*", "var/lib/docker/volumes/*/_data")
 # These count only in a folder that a role declares.
 _OF_THE_SYSTEM = (
     *("run", "var/cache", "var/log", "home/*/.*", "srv/primetime-disk"),
+    *("root/.*", "root/primetime*", "opt/primetime", "var/www/html/index.*.html"),
+    *("var/backups/alternatives.*", "var/backups/apt.*", "var/backups/dpkg.*"),
     *("var/lib/primetime*", "var/lib/private/systemd"),
     *(f"var/lib/{name}" for name in ("chrony", "fwupd", "landscape", "polkit-1", "postfix", "prometheus", "snmp")),
 )
@@ -56,14 +64,24 @@ def find(
     return {group: paths for group, paths in found.items() if paths}
 
 
-def _list_other_folders() -> Iterator[str]:
+def _list_other_folders() -> list[str]:
     """A checkout of git is a program."""
-    for pattern in (*_OF_ACCOUNTS, *_OF_ROOT):
-        for path in sorted(ROOT.glob(pattern)):
-            if path.is_symlink() or not path.is_dir() or (path / ".git").exists():
-                continue
-            if pattern in _OF_ROOT or path.stat().st_uid != ROOT.stat().st_uid:
-                yield str(path)
+    found = [path for pattern in (*_OF_PEOPLE, *_OF_SERVICES) for path in ROOT.glob(pattern)]
+    found += [path for path in ROOT.glob("var/lib/*") if path.lstat().st_uid != ROOT.stat().st_uid]
+    found += filter(_is_added_at_top, ROOT.iterdir())
+    return sorted(str(path) for path in found if not path.is_symlink() and not (path / ".git").exists())
+
+
+def _is_added_at_top(path: Path) -> bool:
+    return path.is_dir() and not any(fnmatchcase(path.name, name) for name in _OF_DEBIAN)
+
+
+@cache
+def _list_files_of_packages() -> set[str]:
+    """Only those below /opt, /srv and /var/www, which few packages have."""
+    lists = ROOT.glob("var/lib/dpkg/info/*.list")
+    lines = (line for file in lists for line in file.read_text(errors="replace").splitlines())
+    return {str(ROOT / line[1:]) for line in lines if line.startswith(("/opt/", "/srv/", "/var/www/"))}
 
 
 class _Search:
@@ -96,7 +114,9 @@ class _Search:
 
     def _is_as_written(self, path: Path) -> bool:
         digest = self._digests.get(os.path.realpath(path))
-        return bool(digest) and kept_files.fingerprint(str(path)).partition(" ")[0] == digest
+        if not digest:
+            return str(path) in _list_files_of_packages()
+        return kept_files.fingerprint(str(path)).partition(" ")[0] == digest
 
 
 def _list_entries(folder: Path) -> list[Path]:

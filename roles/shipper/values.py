@@ -31,7 +31,7 @@ def redis_sink(
 
 
 def list_lost_polls(applied: str, declared: str) -> Iterator[str]:
-    """The polls, choices and further votes that one text of polls.json has, and the next one lacks."""
+    """The polls, choices, labels and further votes that one text of polls.json has, and the next one lacks."""
     try:
         before = json.loads(applied)["polls"]
     except (ValueError, KeyError):  # a shipper cannot read it either
@@ -41,8 +41,11 @@ def list_lost_polls(applied: str, declared: str) -> Iterator[str]:
         if name not in after:
             yield f"the poll {name}"
             continue
-        for choice in poll["choices"]:
-            if choice not in after[name]["choices"]:
+        choices = after[name]["choices"]
+        for choice, label in poll["choices"].items():
+            if choice not in choices:
                 yield f"the choice {choice} of the poll {name}"
+            elif choices[choice] != label and label in choices.values():  # its votes would count for another label
+                yield f"the votes for {label} in the poll {name}"
         if poll.get("votes_per_viewer", 1) > after[name].get("votes_per_viewer", 1):
             yield f"further votes of the poll {name}"

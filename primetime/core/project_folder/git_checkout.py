@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 
 from primetime.core.errors import PrimetimeError
@@ -16,6 +17,7 @@ from primetime.core.processes.tool_environment import tool_environment
 
 SHOWN_DIGITS = 12
 _FILES_PER_CALL = 500
+_RECENT_MOVES = 1000  # of HEAD
 _COMMITS_OF_IDENTITY = 1000
 _OLDEST_FIRST = ("--full-history", "--topo-order", "--reverse")
 
@@ -100,6 +102,13 @@ def describe(folder: Path) -> str:
 def is_submodule(path: Path) -> bool:
     """Whether the repository around a folder has a submodule at its path."""
     return (_output(path.parent, "ls-files", "--stage", "--", f":(literal){path.name}") or "").startswith("160000 ")
+
+
+def list_amended(folder: Path) -> set[str]:
+    """The recent commits that `git commit --amend` has replaced in this clone."""
+    log = _output(folder, "reflog", "--format=%H %gs", f"--max-count={_RECENT_MOVES}") or ""
+    moves = [line.partition(" ") for line in log.splitlines()]
+    return {earlier for (_, _, how), (earlier, _, _) in pairwise(moves) if how.startswith("commit (amend)")}
 
 
 def is_shallow(folder: Path) -> bool:

@@ -151,6 +151,13 @@ class WorkTree:
             return origin.clone == self.clone
         return bool(origin.clone) and origin.by == identity.operator() and self.contains(origin.commit)
 
+    @cached_property
+    def _amended(self) -> set[str]:
+        return git_checkout.list_amended(self.folder)
+
+    def _has_amended(self, origin: Origin) -> bool:
+        return self.is_own(origin) and not self.contains(origin.commit) and origin.commit in self._amended
+
     def has_had(self, name: str, origin: Origin) -> bool:
         """Whether the checkout has an applied value, or has had it and moved on."""
         value = self.values.get(name, "")
@@ -158,9 +165,9 @@ class WorkTree:
             return value == origin.value
         if self.has_old_submodule(name, origin):
             return False
-        # `git restore` looks like listing a key again, and a runner that resets its branches like an amended commit.
+        # `git restore` looks like listing a key again, and a runner that resets its branches like a discarded commit.
         admits_unasked = _is_revocation(name, origin.value) and not confirmation.can_ask()
-        is_draft = confirmation.can_ask() or origin.is_edit or not origin.trail
+        is_draft = confirmation.can_ask() or origin.is_edit or not origin.trail or self._has_amended(origin)
         may_discard = is_draft and not admits_unasked and self.is_own(origin)
         if admits_unasked and name in self.committed_topology and not self.contains(origin.commit):
             return False  # an old branch may have removed and listed the key for reasons of its own

@@ -27,7 +27,7 @@ from primetime.rolespec.settings import packages
 from primetime.topology import Topology
 from primetime.topology.app import ROLE
 from primetime.workflows.app import deploy, hosts
-from primetime.workflows.app.source_guard import guarding_source
+from primetime.workflows.app.source_guard import guarding_source, require_no_replaced_release
 from primetime.workflows.guards.changing import Terms, announcing_failure, changing
 from primetime.workflows.guards.history_entry import add_note
 from primetime.workflows.guards.policy import Overrides
@@ -45,6 +45,8 @@ def deploy_release(
         commit = "" if tar else _source_commit(topology)
         with reporter.stage("build"):
             release = releases.read(Path(tar)) if tar else build(topology, reporter)
+        if tar:
+            require_no_replaced_release(change, _read_history(topology), release.version)
         with reporter.stage("deploy"), announcing_failure(topology, f"The deploy of release {release.version}"):
             rebuild = None if tar else functools.partial(build, topology, reporter)
             down = deploy.deploy(topology, release, reporter.progress, rebuild, commit)
@@ -58,6 +60,13 @@ def _has_release(topology: Topology) -> bool:
         return app_release.history(topology).current is not None
     except PrimetimeError:  # a deploy is the repair of this record
         return True
+
+
+def _read_history(topology: Topology) -> app_release.History:
+    try:
+        return app_release.history(topology)
+    except PrimetimeError:  # a deploy is the repair of this record
+        return app_release.History()
 
 
 def _source_commit(topology: Topology) -> str:

@@ -11,6 +11,7 @@ from primetime.core import error_text, notices
 from primetime.core.errors import Problem
 from primetime.core.guards import objections
 from primetime.inventory.records import applied_origins, guard_record
+from primetime.inventory.records.app_release import History
 from primetime.inventory.records.checkout import Origin, WorkTree, pack_origins
 from primetime.inventory.records.contents import FILE
 from primetime.workflows.guards import rules
@@ -60,6 +61,15 @@ def guarding_source(change: Change, source: Path) -> Iterator[None]:
         notices.send(f"warning: the app's source was not recorded: {error_text.describe(error)}")
 
 
+def require_no_replaced_release(change: Change, history: History, version: str) -> None:
+    """A built release has no checkout, but one that later deploys have replaced is behind too."""
+    is_replaced = version in {each.version for each in history.before} and version not in history.withdrawn
+    if is_replaced and history.current and history.current.version != version:
+        problem = f"release {version} was replaced by {history.current.version}, so the deploy would undo later changes"
+        lacking = Problem(problem, f"to go back, run {change.topology.command('app', 'rollback', version)}")
+        objections.enforce(list(rules.behind(replace(change.seen, lag=Lag(lacking=lacking, is_behind=True)))))
+
+
 def _read_repositories(
     checkout: WorkTree, source: Path, earlier: Mapping[str, Origin]
 ) -> tuple[_Repository, _Repository]:
@@ -82,13 +92,15 @@ def _lag_of(tree: WorkTree, lacking: dict[str, Origin]) -> Lag:
     problem = f"{subject} a change that {people} deployed, so the deploy would undo it in {named}"
     certain = {name: origin for name, origin in lacking.items() if not tree.may_have_had(name, origin)}
     return Lag(
-        lacking=Problem(problem, _advise(tree)),
+        lacking=Problem(problem, _advise(tree, lacking)),
         is_behind=any(not origin.is_edit or tree.lacks_value_before(name, origin) for name, origin in certain.items()),
         undoes_foreign_edit=certain != lacking or not all(map(tree.is_own, lacking.values())),
     )
 
 
-def _advise(tree: WorkTree) -> str:
+def _advise(tree: WorkTree, lacking: Mapping[str, Origin]) -> str:
+    if any(tree.has_old_submodule(name, origin) for name, origin in lacking.items()):
+        return "run git submodule update --init --recursive"
     if not tree.values:
         return "use a clone of its repository"
     return "run git fetch --unshallow" if tree.is_shallow else "run git pull"

@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 from primetime.core.errors import PrimetimeError
 from primetime.core.guards.interruptions import Interruption
 from primetime.core.parallel import in_parallel
+from primetime.core.plurals import plural
 from primetime.inventory.locator import locator_of
 from primetime.inventory.model import Inventory
 from primetime.providers.base import Provider
@@ -25,7 +26,6 @@ NEEDED = (
     *("hdfs_datanode", "hdfs_namenode", "hdfs_journalnode"),
 )
 _ASKED_COLLECTORS = 3  # each knows the live counts of all
-_NAMED_STEPS = 3
 
 
 @dataclass(frozen=True)
@@ -113,10 +113,17 @@ def without_repairs(topology: Topology, planned: Sequence[Interruption]) -> list
 
 
 def describe(planned: Sequence[Interruption]) -> str:
-    """The steps as the end of a sentence; empty without any."""
-    texts = list(dict.fromkeys(step.text for step in planned))
-    more = f", and {len(texts) - _NAMED_STEPS} more" if texts[_NAMED_STEPS:] else ""
-    return ", ".join(texts[:_NAMED_STEPS]) + more
+    """The steps as the end of a sentence; empty without any. One that several hosts share is named once."""
+    hosts_by_step: dict[str, dict[str, None]] = {}
+    for step in planned:
+        text = step.text.replace(f" on {step.host}", " on {}") if step.host else step.text
+        hosts_by_step.setdefault(text, {})[step.host] = None
+    return ", ".join(text.replace(" on {}", f" on {_name_hosts([*hosts])}") for text, hosts in hosts_by_step.items())
+
+
+def _name_hosts(hosts: Sequence[str]) -> str:
+    first, *others = hosts
+    return f"{first} and {plural(len(others), 'more host')}" if others else first
 
 
 def carries_votes(topology: Topology, host: str) -> bool:

@@ -86,6 +86,14 @@ def preview(provider: Provider, action: str, options: DownOptions) -> list[str]:
     return list(dict.fromkeys(copy.what for copy in copies))
 
 
+def list_later_objections(provider: Provider, action: str, options: DownOptions) -> list[objections.Objection]:
+    """Those of the present only copies, for an action that something else refuses. Nothing is saved."""
+    if options.purge or not _is_at_risk(provider.topology, options):
+        return []
+    copies = _Cluster.survey(provider, options, SILENT).list_only_copies(saves=False)
+    return list(only_copies.objections(provider.topology, action, copies, options.purge))
+
+
 def _is_at_risk(topology: Topology, options: DownOptions) -> bool:
     keeps_data = locator_of(topology).keeps_disks and not options.purge
     return not (keeps_data or protection.is_exempt(topology))

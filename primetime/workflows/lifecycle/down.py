@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from primetime.core.guards.refusals import require_named
+from primetime.core.guards import objections
+from primetime.core.guards.objections import Level, Objection
+from primetime.core.guards.refusals import Frozen, ShowOnAir, require_named
 from primetime.core.messages.progress import SILENT, Reporter
 from primetime.inventory.cluster_identity import ClusterIdentity
 from primetime.inventory.protection import deletion_refusal
 from primetime.inventory.records import converge_record, open_steps
-from primetime.providers.base import Deleted, DeletionPlan, DownOptions, provider_for
+from primetime.providers.base import Deleted, DeletionPlan, DownOptions, Provider, provider_for
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
 from primetime.topology.handover import pinning
@@ -73,7 +75,7 @@ def _delete(
     provider = provider_for(topology)
     _require_unprotected(topology)
     if options.yes or options.ask:  # otherwise `check_down` may refuse without asking any host
-        require_allowed(provider, "down", overrides)  # before the operator is told what goes, and asked
+        _require_allowed_with_copies(provider, options, overrides)  # before the operator is told what goes, and asked
     provider.check_down(None, options, reporter)
     _end_live_page(topology, overrides)  # before taking the lock, which its cleanup may need
     with changing(provider, "down", overrides, Terms(take_over=options.take_over)), reporter.stage("down"):
@@ -82,6 +84,17 @@ def _delete(
         cluster_data.confirm_deletion(provider, "down", options, reporter)
         deleted = provider.down(options, reporter)
     return provider.confirm_deleted(deleted)
+
+
+def _require_allowed_with_copies(provider: Provider, options: DownOptions, overrides: Overrides) -> None:
+    """A refusal on air also names the only copies, which would be the next one."""
+    from primetime.workflows.guards import cluster_data  # imported late: it loads HBase's clients
+
+    try:
+        require_allowed(provider, "down", overrides)
+    except (ShowOnAir, Frozen) as refusal:
+        later = cluster_data.list_later_objections(provider, "down", options)
+        objections.require_no_refusal([Objection(Level.REFUSE, refusal), *later])
 
 
 def _require_unprotected(topology: Topology) -> None:

@@ -99,7 +99,7 @@ def test_caches_links_and_what_a_role_declares_are_replaceable(host, monkeypatch
     record = Record({"shop": host.data("srv/shop")})
     for name in ("a/__pycache__/a.pyc", ".cache/b", "env/pyvenv.cfg", "env/bin/c", "tiles/CACHEDIR.TAG", "tiles/d"):
         host.write(f"srv/shop/{name}")
-    (host.root / "srv/shop/current").symlink_to(host.write("elsewhere/file").parent)
+    (host.root / "srv/shop/current").symlink_to(host.write("usr/share/shop/file").parent)
     assert host.find(record) == {}
     host.write("srv/shop/thumbnails/1/a.jpg")
     host.write("srv/shop/shop.pid")
@@ -128,9 +128,21 @@ def test_the_folders_of_other_accounts_count_on_a_host_with_a_project_s_role(hos
     for name in (*counted[:3], *of_system, "opt/checkout", "home/bob"):
         os.chown(host.root / name, 105, 105)
     built_in = {"warehouse": Resources()}
-    assert host.find(Record(built_in | {"shop": Resources()})) == {"packages": counted}
+    assert host.find(Record(built_in | {"shop": Resources()})) == {"packages": sorted(counted)}
     assert host.find(Record(built_in | {"shop": Resources()}), is_guest=True) == {}
     assert host.find(Record(built_in)) == {}
+
+
+def test_so_do_the_files_of_root_that_neither_a_role_nor_debian_has_made(host):
+    for name in ("var/www/html/upload.jpg", "opt/tree/data/db", "data/db", "root/dump.sql", "var/backups/dump.sql"):
+        host.write(name)
+    for name in ("root/.bashrc", "var/backups/dpkg.status.0", "opt/primetime/a", "opt/vendor/tool", "usr/local/bin/a"):
+        host.write(name)
+    host.write("var/www/plain/index.html")
+    note_as_written(host.root, host.root / "var/www/plain/index.html", "shop")
+    host.write("var/lib/dpkg/info/vendor.list").write_text("/opt\n/opt/vendor\n/opt/vendor/tool\n")
+    counted = ["data", "opt/tree", "root/dump.sql", "var/backups/dump.sql", "var/www/html"]
+    assert host.find(Record({"shop": Resources()})) == {"packages": counted}
 
 
 def test_a_failed_search_is_not_taken_for_an_empty_one(host, monkeypatch):

@@ -1,5 +1,7 @@
 """What a new configuration takes away from phones, by the text of the real templates."""
 
+import json
+
 import jinja2
 import pytest
 
@@ -10,6 +12,7 @@ from roles.balancer import routes
 from roles.balancer.settings import Balancer
 from roles.collector import accepted
 from roles.collector.settings import Collector
+from roles.shipper.values import list_lost_polls
 
 WEEKLY = {"quiz": {"first_day": 100, "repeat_days": 7}}
 APPLIED = {"shows": ["quiz", "drill"], "series": WEEKLY, "origins": ["https://a.test:443"]}
@@ -57,3 +60,20 @@ def test_a_balancer_loses_a_name_of_the_app_or_plain_http(names, plain, lost):
     settings, ways = configure(["a.test"], True)
     applied = render("balancer/haproxy.cfg.j2", balancer=settings, ways=ways)
     assert list(routes.list_lost(applied, configure(names, plain)[1])) == lost
+
+
+@pytest.mark.parametrize(
+    ("choices", "lost"),
+    [
+        ({"a": "Team Berlin", "b": "Hamburg", "c": "Bonn"}, []),
+        ({"a": "Berlin"}, ["the choice b of the poll final"]),
+        (
+            {"a": "Hamburg", "b": "Berlin"},
+            [f"the votes for {city} in the poll final" for city in ("Berlin", "Hamburg")],
+        ),
+    ],
+)
+def test_a_label_may_be_corrected_but_not_given_to_another_choice(choices, lost):
+    before = {"a": "Berlin", "b": "Hamburg"}
+    applied, declared = (json.dumps({"polls": {"final": {"choices": each}}}) for each in (before, choices))
+    assert list(list_lost_polls(applied, declared)) == lost

@@ -149,8 +149,14 @@ def test_without_hosts_no_step_is_a_repair_and_only_a_service_needs_a_search(mon
     assert (air.without_repairs(FIXED, planned), bool(locator.calls)) == (planned, bool(unit))
 
 
-@pytest.mark.parametrize(("texts", "sentence"), [("", ""), ("abac", "a, b, c"), ("abcde", "a, b, c, and 2 more")])
-def test_three_different_steps_are_named(texts, sentence):
+def test_a_step_of_several_hosts_is_named_once():
+    planned = [Interruption(f"restart nginx on edge-{number}", f"edge-{number}") for number in range(1, 43)]
+    planned.append(Interruption("restart redis on cache-1", "cache-1"))
+    assert air.describe(planned) == "restart nginx on edge-1 and 41 more hosts, restart redis on cache-1"
+
+
+@pytest.mark.parametrize(("texts", "sentence"), [("", ""), ("abac", "a, b, c"), ("abcde", "a, b, c, d, e")])
+def test_each_different_step_is_named(texts, sentence):
     assert air.describe(list(map(Interruption, texts))) == sentence
 
 

@@ -13,13 +13,14 @@ from primetime.core import notices
 from primetime.core.guards import confirmation
 from primetime.core.guards.refusals import CheckoutBehind, NotConfirmed
 from primetime.inventory.records import applied_polls, cluster_record, guard_record
+from primetime.inventory.records.app_release import Deployed, History
 from primetime.inventory.records.checkout import Checkout
 from primetime.inventory.records.converge_inputs import list_inputs
 from primetime.providers.base import Created
 from primetime.providers.processes.provider import ProcessesProvider
 from primetime.shows.polls.actions.poll_target import PollTarget
 from primetime.topology import load
-from primetime.workflows.app.source_guard import guarding_source
+from primetime.workflows.app.source_guard import guarding_source, require_no_replaced_release
 from primetime.workflows.data import backup
 from primetime.workflows.guards.changing import Terms, changing
 from primetime.workflows.guards.policy import Overrides
@@ -209,6 +210,18 @@ def test_the_apps_own_repository_counts(own, repository, source):
         deploy(own, source)
 
 
+@pytest.mark.parametrize(
+    ("version", "options", "is_refused"),
+    [("v1", {}, True), ("v1", {"hotfix": True}, False), ("v2", {}, False), ("v3", {}, False), ("v4", {}, False)],
+)
+def test_a_built_release_that_later_ones_have_replaced_is_behind(own, version, options, is_refused):
+    first, current, withdrawn = (Deployed(name, "", "") for name in ("v1", "v2", "v3"))
+    history = History(current, (withdrawn, first), withdrawn=("v3",))
+    outcome = pytest.raises(CheckoutBehind, match="app rollback v1") if is_refused else nullcontext()
+    with outcome, changing(own.topology, "app deploy", Overrides(**options), Terms(checks_commit=True)) as change:
+        require_no_replaced_release(change, history, version)
+
+
 def test_an_app_can_move_to_its_own_repository_and_the_old_copy_is_then_behind(own, tmp_path):
     write(own.folder, "app/page.html", "first")
     colleague = own.clone()
@@ -220,6 +233,21 @@ def test_an_app_can_move_to_its_own_repository_and_the_old_copy_is_then_behind(o
     assert deploy(own, "../app") == ""
     with pytest.raises(CheckoutBehind):
         deploy(colleague)
+
+
+@pytest.mark.parametrize("is_amended", [True, False])
+def test_a_script_may_amend_its_applied_commit_but_not_reset_it(own, is_amended):
+    write(own.folder, "group_data/base.py", "base_journal_max_mb = 123\n")
+    own.apply()
+    (own.folder / "group_data/base.py").write_text("base_journal_max_mb = 124\n")
+    if is_amended:
+        git(own.folder, "commit", "--all", "--amend", "-m", "Limit the journal")
+        assert own.apply() == ""
+    else:
+        git(own.folder, "reset", "--soft", "HEAD~")
+        commit(own.folder)
+        with pytest.raises(CheckoutBehind):
+            own.apply()
 
 
 @pytest.mark.parametrize("evidence", ["the branch", "git's message", "GitHub's message", "none"])

@@ -3,6 +3,7 @@
 import random
 import re
 from collections import Counter
+from datetime import UTC, datetime
 
 import pytest
 
@@ -109,6 +110,14 @@ def test_a_script_learns_what_it_would_lose_and_a_dry_run_says_the_same(cluster)
     assert f"down would delete the only copy of {', and of '.join(expected)}: add --purge" in cluster.guarded.stderr
     assert cluster.run("down", "--dry-run")["only_copies"] == expected
     assert "without --dry-run, this is refused" in cluster.guarded.stderr
+
+
+def test_a_refusal_on_air_names_the_only_copies_too(cluster):
+    cluster.upload("web-1")
+    start = f"{datetime.now(UTC):%Y-%m-%d %H:%M}"
+    cluster.declare(shows=[dict(name="gala", start=start, time_zone="UTC", lasts="1h", updates=10, within="5s")])
+    assert cluster.run("down", "--yes") == "on_air"
+    assert "also: down would delete the only copy of the data of site on web-1" in cluster.guarded.stderr
 
 
 def test_down_says_how_long_it_waits_for_a_spool_and_what_follows(cluster, monkeypatch):
