@@ -10,6 +10,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from primetime.core.errors import UsageError
 from primetime.core.ssh.config import key_pair
 from primetime.drivers.ssh import revoked_keys
+from primetime.inventory.records.guard_record import GuardRecord
 from primetime.topology import Topology, parse
 from roles.base.operators import describe_change, keys_in, updated_keys_file
 
@@ -104,6 +105,12 @@ def test_a_revoked_key_is_found_in_each_file_that_sshd_reads(tmp_path, setting, 
     (tmp_path / ".ssh").mkdir()
     (tmp_path / file).write_bytes((text + line).encode("latin-1"))
     assert len(revoked_keys.still_authorized(run, ["ops"], revoked_keys.revoked([text], operators))) == logs_in
+
+
+def test_a_topology_without_operators_revokes_no_key():
+    before = GuardRecord.declared_by(declared({"first": FIRST}))
+    after = GuardRecord.declared_by(parse(yaml.safe_dump(LOCAL), "shared.yml"), before)
+    assert (list(after.operators.values()), after.revoked) == (["first"], {})
 
 
 def test_the_operation_names_whose_keys_come_and_go():

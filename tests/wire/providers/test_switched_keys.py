@@ -1,6 +1,5 @@
 """The keys of docs/run/first-show.md are switched on and off on a running cluster: moto, with the exported policy."""
 
-import copy
 import os
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -23,17 +22,13 @@ from primetime.workflows.lifecycle.down import down, remove_nodes
 from primetime.workflows.lifecycle.up import up
 from tests.support.aws.account import ADMINISTRATOR, OPERATOR, StrictAccount, account
 from tests.support.aws.moto_server import REGION, Moto
-from tests.support.docs.first_show_page import EC2, KEY, NAME, filled_in
+from tests.support.docs.first_show_page import EC2, KEY, NAME, OPTIONAL_KEYS, filled_in, without
 from tests.support.simulated_ec2.balancer import listeners
 from tests.support.team import new_key
 
 pytestmark = pytest.mark.release
 
 __all__ = ["account"]
-
-PAGE = yaml.safe_load(EC2)
-REQUIRED = ("name", "provider", "region", "zones", "network", "image", "controllers", "shows", "settings", "groups")
-KEYS = [*(key for key in PAGE if key not in REQUIRED), *PAGE["settings"]]
 
 
 @dataclass
@@ -45,12 +40,6 @@ class Team:
 
     def client(self, service: str) -> Any:
         return boto3.client(service, region_name=REGION, endpoint_url=self.moto.url)
-
-    def without(self, *keys: str) -> dict[str, Any]:
-        data = copy.deepcopy(self.page)
-        for key in keys:
-            del (data if key in data else data["settings"])[key]
-        return data
 
     def create(self, data: dict[str, Any]) -> dict[Any, Any]:
         """The state of a cluster that is created so in a new account."""
@@ -114,15 +103,15 @@ def team(account, moto, tmp_path, monkeypatch):
 
 
 def test_all_keys_at_once(team):
-    complete, bare = team.create(team.page), team.create(team.without(*KEYS))
+    complete, bare = team.create(team.page), team.create(without(team.page, *OPTIONAL_KEYS))
     assert (bare["ports"], complete["ports"]) == ({80: 8080, 8080: 8080}, {443: 8443, 8443: 8443})
     assert team.switch(team.page) == complete
-    assert team.switch(team.without(*KEYS)) == bare
+    assert team.switch(without(team.page, *OPTIONAL_KEYS)) == bare
 
 
 def test_other_values_of_the_keys(team):
     team.create(team.page)
-    other = team.without() | {"dns": "quiz.example.org", "controllers": ["203.0.113.8/32"], "shows": ["drill"]}
+    other = without(team.page) | {"dns": "quiz.example.org", "controllers": ["203.0.113.8/32"], "shows": ["drill"]}
     other["settings"] |= {"collector_names": ["quiz.example.org"], "collector_port": 8081, "collector_https_port": 8444}
     other["groups"]["collector"] |= {"max": 10, "size": ["c6a.large", "c6i.large"]}
     assert team.switch(other) == team.create(other)
@@ -142,7 +131,7 @@ def test_another_network_is_refused_with_a_way_that_keeps_the_data(team):
         with pytest.raises(NotAsDeclared, match=r"take a backup, .*ec2.md#create-it-again"):
             team.up(team.page | change)
         assert team.state() == before
-    team.up(team.without("protect_data"))
+    team.up(without(team.page, "protect_data"))
     assert down(team.topology, DownOptions(yes=True, purge=True, leave_spools=True)).left == []
     team.up(team.page | {"network": "10.41.0.0/20"})
     assert team.state()["network", NAME] == {"cidr": "10.41.0.0/20"}
