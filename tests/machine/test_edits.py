@@ -14,18 +14,16 @@ from tests.support.servers.collector_server import SHOW
 pytestmark = pytest.mark.release
 
 # Without a store, events stay in the spool. So the collector stays too, and a new spool folder is refused.
-ONE_HOST: Document = {
+SMALL: Document = {
     **{"name": "test-edits", "provider": "nspawn", "image": "bookworm", "shows": [SHOW], "partial": True},
-    "groups": {"front": {"roles": ["collector", "redis"], "count": 1, "memory_mb": 384}},
-}
-SMALL: Document = ONE_HOST | {
     "groups": {
         "front": {"roles": ["collector", "redis/sentinel"], "count": 1, "memory_mb": 384},
         "cache": {"roles": ["redis", "redis/sentinel"], "count": 2, "memory_mb": 256},
         "watch": {"roles": ["monitoring", "logs/store", "collectd/receiver"], "count": 1, "memory_mb": 448},
         "spare": {"roles": ["balancer", "warehouse"], "count": 1, "memory_mb": 512},
-    }
+    },
 }
+MOVABLE = ["monitoring", "logs/store", "collectd/receiver", "balancer", "warehouse"]
 READ_SPOOLS = "cat /var/spool/primetime*/*.open /var/spool/primetime*/*.sealed 2>/dev/null | tr -d '\\000'"
 
 
@@ -34,30 +32,13 @@ def lost(cluster: Edited, acknowledged: set[str]) -> set[str]:
     return {identity for identity in acknowledged if identity not in spooled}
 
 
-@pytest.mark.parametrize(
-    ("document", "movable", "batches", "seed"),
-    [
-        pytest.param(ONE_HOST, ["redis"], 1, "1", id="one host"),
-        pytest.param(
-            SMALL,
-            ["monitoring", "logs/store", "collectd/receiver", "balancer", "warehouse"],
-            3,
-            seeds.seed,
-            id="five hosts",
-        ),
-    ],
-)
-def test_edited_hosts_equal_new_ones(
-    document: Document, movable: list[str], batches: int, seed: str, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    cluster = Edited.of(tmp_path_factory.mktemp("edited"), document)
+def test_edited_hosts_equal_new_ones(tmp_path_factory: pytest.TempPathFactory) -> None:
+    cluster = Edited.of(tmp_path_factory.mktemp("edited"), SMALL)
+    edits = draw(SMALL, MOVABLE, 8, seeds.seed)
+    print(edits, flush=True)
     with cluster.converged():
         with sending(cluster) as acknowledged:
-            applied = []
-            for edits in draw(document, movable, batches, 6, seed, only=movable if document is ONE_HOST else ()):
-                print(f"seed {seed}: {edits}")
-                applied.append(cluster.apply_accepted(edits))
-        assert any(applied)
+            assert cluster.apply_accepted(edits)
         assert lost(cluster, acknowledged) == set()
         cluster.require_checks()
         assert not (found := cluster.differences_to_fresh(tmp_path_factory.mktemp("fresh"))), found

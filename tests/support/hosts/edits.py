@@ -144,39 +144,31 @@ def setting_edits(group: str) -> Iterator[Edit]:
         yield Edit("setting", name, value)
 
 
-def draw(
-    document: Document, movable: Sequence[str], batches: int, size: int, seeded: str, only: Sequence[str] = ()
-) -> list[list[Edit]]:
-    """Batches of edits that lead from one valid topology to the next.
-
-    `movable` are the roles that come and go. `only` names the inventory groups whose settings change; by default all.
-    """
-    drawn: list[list[list[Edit]]] = []
+def draw(document: Document, movable: Sequence[str], size: int, seeded: str) -> list[Edit]:
+    """Edits that each lead from one valid topology to the next. `movable` are the roles that come and go."""
+    drawn: list[list[Edit]] = []
 
     @seed(seeded)
     @settings(max_examples=5, database=None, deadline=None, phases=[Phase.generate], suppress_health_check=HealthCheck)
     @given(st.data())
     def walk(data: st.DataObject) -> None:
-        now, steps = document, []
-        for _ in range(batches):
-            batch = []
-            for _ in range(size):
-                kinds = _edits_by_kind(now, movable, only)
-                edit = data.draw(st.one_of([st.sampled_from(kind) for kind in kinds if kind]))
-                if is_valid(edited := edit.applied(now)) and edited != now:
-                    now = edited
-                    batch.append(edit)
-            steps.append(batch)
-        drawn.append(steps)
+        now, edits = document, []
+        for _ in range(size):
+            kinds = _edits_by_kind(now, movable)
+            edit = data.draw(st.one_of([st.sampled_from(kind) for kind in kinds if kind]))
+            if is_valid(edited := edit.applied(now)) and edited != now:
+                now = edited
+                edits.append(edit)
+        drawn.append(edits)
 
     walk()
     # An example takes minutes on hosts, so only the most varied one is applied, and none is shrunk.
-    return max(drawn, key=lambda steps: sum(len({edit.kind for edit in batch}) for batch in steps))
+    return max(drawn, key=lambda edits: len({edit.kind for edit in edits}))
 
 
-def _edits_by_kind(document: Document, movable: Sequence[str], only: Sequence[str]) -> list[list[Edit]]:
+def _edits_by_kind(document: Document, movable: Sequence[str]) -> list[list[Edit]]:
     groups = document["groups"]
-    every = [edit for group in only or parsed(document).all_groups() for edit in setting_edits(group)]
+    every = [edit for group in parsed(document).all_groups() for edit in setting_edits(group)]
     held = [(name, role) for name, group in groups.items() for role in movable if role in group["roles"]]
     counted = [name for name, group in groups.items() if not set(group["roles"]) & _majorities()]
     return [

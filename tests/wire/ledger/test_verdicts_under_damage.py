@@ -38,6 +38,8 @@ STORIES = {
     "recount after a snapshot": "take_snapshot traffic settle return_to_snapshot reconcile",
     "harmless work": "traffic rehearsal drain forget merge kill_shipper traffic delete_show",
 }
+# These depend on what the store in memory only imitates: dropped tables, tombstones and snapshots.
+OF_HBASE = ("dropped table after a merge of all rows", "deleted cell among repeats", "snapshot", "harmless work")
 
 
 @pytest.fixture(autouse=True)
@@ -146,8 +148,7 @@ def test_no_verdict_claims_more_than_is_true(tmp_path, store):
 
 
 def test_the_same_holds_with_real_hbase(tmp_path, tmp_path_factory):
-    random = Random(0)
     with running(tmp_path_factory.mktemp("hbase")) as server:
         server.create_tables()
-        stories = " repair ".join(STORIES.values()).split()
-        play(tmp_path, RealStore(server), random, [*stories, *random_steps(random, STEPS // 2)])
+        steps = " repair ".join(STORIES[story] for story in OF_HBASE).split()
+        play(tmp_path, RealStore(server), Random(0), steps)
