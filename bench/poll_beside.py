@@ -1,18 +1,20 @@
 """Compares polls and accepting with an earlier revision in one run, for `bench poll --beside`.
 
 In each round, each revision starts a demo with its own code, which is alone on the machine. The demo gets two polls in
-a row from this revision's generator, and then its own fastest rehearsals over HTTPS.
+a row from this revision's generator, and then its own fastest rehearsals over HTTPS. `poll result`
+waits from before the first poll's votes, and starts only after `poll close` for the second one.
 """
 
 import json
 import statistics
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from operator import attrgetter
 from pathlib import Path
 from typing import NamedTuple
 
-from bench.poll_timing import Timing, Votes, forgotten_viewers, time_poll
+from bench.poll_timing import RESULT, Timing, Votes, forgotten_viewers, time_poll
 from bench.revisions import Side, revision, wait_until_quiet
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
@@ -58,7 +60,7 @@ class Comparison:
             side.command("demo", "--no-stage")
             with forgotten_viewers(topology, self.forgotten, restarts_shippers=True):
                 wait_until_quiet()
-                first = time_poll(topology, self.votes, side.code)
+                first = time_poll(topology, self.votes, side.code, waits_early=True)
                 second = time_poll(topology, self.votes, side.code)
             side.command("demo", "reset", is_timed=False)  # its Redis has room for only one million voters
             return Measured(first, second, [self._fastest_burst_s(side) for _ in range(BURSTS)])
@@ -76,21 +78,27 @@ class Comparison:
     def _describe(self, demo: Measured, title: str) -> str:
         pairs = zip(demo.first.rows(self.votes.voters), demo.second.rows(self.votes.voters), strict=True)
         rows = [(name, first, second) for (name, first, _), (_, second, _) in pairs]
-        return table(rows, (title, "first poll", "second poll"))
+        return table(rows, (title, "result waits early", "result after close"))
 
 
 def goals(before: Sequence[Measured], now: Sequence[Measured]) -> Iterator[tuple[str, ...]]:
     """Yield a row for each goal: both revisions' figures, their ratio, and the goal."""
-    for number, pair in enumerate(zip(before, now, strict=True), 1):
-        firsts = [demo.first.multiple for demo in pair]
-        seconds = [demo.second.multiple for demo in pair]
-        yield _row(f"demo {number}: last vote to result, as a multiple of accepting", firsts, "at most 2")
-        yield _row("  the same for the second poll", seconds, "at most the first")
     sides = (before, now)
-    firsts_s = [statistics.median(demo.first.final_s for demo in demos) for demos in sides]
-    seconds_s = [statistics.median(demo.second.final_s for demo in demos) for demos in sides]
-    yield _row("last vote to result: median s", firsts_s, "")
-    yield _row("  the same for the second poll", seconds_s, "")
+    figures: dict[str, tuple[Callable[[Timing], float], str]] = {
+        "last vote to result: median s": (attrgetter("final_s"), "ratio at most 0.4"),
+        "  as a multiple of accepting": (attrgetter("multiple"), "at most 1"),
+        "  CPU s meanwhile": (attrgetter("remaining_cpu_s"), ""),
+        "    of poll result": (lambda timing: timing.remaining_ms[RESULT] / 1000, "at most 2"),
+        "  accepting the votes: s": (attrgetter("accept_s"), "ratio at most 1"),
+    }
+    for heading, poll_of in (
+        ("poll result waits early", attrgetter("first")),
+        ("after poll close", attrgetter("second")),
+    ):
+        yield heading, "", "", "", ""
+        for title, (figure, goal) in figures.items():
+            medians = [statistics.median(figure(poll_of(demo)) for demo in demos) for demos in sides]
+            yield _row(f"  {title}", medians, goal)
     yield _row("accepting over HTTPS in batches of 10: median s", list(map(_burst_s, sides)), "ratio at most 1")
 
 

@@ -17,7 +17,6 @@ from bench.poll_timing import DEADLINE_S, Row, Votes, send_as_phones, watching_l
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import child_environment
 from primetime.inventory.live import live
-from primetime.shows.ledger.shipped import longest_commit_ms
 from primetime.shows.rehearsal.plan import Plan
 from primetime.topology import load
 from primetime.topology.shows import series
@@ -71,7 +70,6 @@ def _time_pair(topology: str, votes: Votes) -> Pair:
             send_as_phones(inventory, plan, votes.delays_ms)
             _run(output, topology, "poll", "close", show, poll)
             watch().result()
-        time.sleep(longest_commit_ms(inventory) / 1000)  # or else the result would wait for that
         result = _run(output, topology, "poll", "result", show, poll, "--timeout", "30m", "--json")
         announced = Counter(json.loads(output.readlines()[-1])["votes"])
         table = _run(output, topology, "events", show, "--csv", "--poll", poll)

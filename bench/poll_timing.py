@@ -8,8 +8,8 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, contextmanager
-from functools import partial
+from contextlib import ExitStack, closing, contextmanager
+from functools import cache, partial
 from pathlib import Path
 from threading import Event
 from typing import Any, NamedTuple
@@ -25,7 +25,6 @@ from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.shows.ledger import spool_survey
-from primetime.shows.polls.count.count_jobs import COUNTING
 from primetime.shows.rehearsal import worker_pool
 from primetime.shows.rehearsal.ids import new_run
 from primetime.shows.rehearsal.plan import Burst, Plan
@@ -39,6 +38,8 @@ from primetime.workflows.data.forget import wait_for_shippers
 WATCH_EVERY_S = 0.2
 DEADLINE_S = 300  # of a request, on a busy machine
 REGIONSERVER = "hbase-regionserver"
+CLOSE, RESULT = "poll close", "poll result"
+PROFILE = (RESULT, CLOSE, "shipper", REGIONSERVER)
 AT_ONCE = 10_000  # events that are created together for the expected result
 Row = tuple[str, str, str]  # measurement, value, goal
 
@@ -48,36 +49,39 @@ class Timing(NamedTuple):
 
     accept_s: float
     closed_s: float
-    shipped_s: float
-    counting_s: float | None  # when the count began; version 0.8.0 does not tell
+    shipped_s: float  # until the table `events` has all votes
     final_s: float
     cpu_s: float
     memory_mb: float
     storing_cpu_s: float  # of the RegionServers, from the first vote until all are stored; 0 except on local hosts
-    regionserver_cpu_s: float  # the same until the result
+    remaining_ms: Counter[str]  # the CPU time of each service and command, from the last 204 to the result
 
     @property
     def multiple(self) -> float:
         """The wait for the result, as a multiple of accepting."""
         return self.final_s / self.accept_s
 
+    @property
+    def remaining_cpu_s(self) -> float:
+        return self.remaining_ms.total() / 1000
+
     def rows(self, voters: int) -> list[Row]:
-        ready_s = max(self.shipped_s, self.closed_s)
-        counting_s = self.counting_s
         storing_cpu_s = self.storing_cpu_s
-        return [
+        rows = [
             (f"{voters:,} votes accepted in", f"{self.accept_s:.2f} s", ""),
             ("last 204 to final result", f"{self.final_s:.2f} s", ""),
-            ("  as a multiple of accepting", f"{self.multiple:.2f}", "at most 2"),
-            ("  shipping", f"{self.shipped_s:.2f} s", ""),
-            ("  closing, meanwhile", f"{self.closed_s:.2f} s", ""),
-            ("  waiting after both", f"{counting_s - ready_s:.2f} s" if counting_s else "", ""),
-            ("  counting", f"{self.final_s - counting_s:.2f} s" if counting_s else "", ""),
+            ("  as a multiple of accepting", f"{self.multiple:.2f}", "at most 1"),
+            ("  CPU meanwhile", f"{self.remaining_cpu_s:.2f} s", ""),
+        ]
+        rows += [(f"    {name}", f"{self.remaining_ms[name] / 1000:.2f} s", "") for name in PROFILE]
+        return [
+            *rows,
+            ("last 204 to the end of poll close", f"{self.closed_s:.2f} s", ""),
+            ("last 204 until events has all votes", f"{self.shipped_s:.2f} s", ""),
             ("poll result: CPU", f"{self.cpu_s:.2f} s", ""),
             ("poll result: memory", f"{self.memory_mb:.0f} MB", "under 300 MB"),
             ("votes stored a second", f"{voters / (self.accept_s + self.shipped_s):,.0f}", ""),
-            ("RegionServer: CPU until the result", f"{self.regionserver_cpu_s:.2f} s" if storing_cpu_s else "", ""),
-            ("  votes stored per CPU second", f"{voters / storing_cpu_s:,.0f}" if storing_cpu_s else "", ""),
+            ("  per CPU second of the RegionServer", f"{voters / storing_cpu_s:,.0f}" if storing_cpu_s else "", ""),
         ]
 
 
@@ -97,11 +101,15 @@ class Stored(NamedTuple):
 
 
 class Run(NamedTuple):
-    """A command's JSON, its resource usage, and the monotonic time of each line of its progress."""
+    """A command's JSON, its resource usage, and the monotonic time of its end."""
 
     answer: dict[str, Any]
     usage: Any
-    progress: dict[str, float]
+    ended: float
+
+    @property
+    def cpu_ms(self) -> int:
+        return round(1000 * (self.usage.ru_utime + self.usage.ru_stime))
 
 
 @contextmanager
@@ -126,42 +134,62 @@ def forgotten_viewers(topology: str, count: int, *, restarts_shippers: bool = Fa
             hbase.delete_rows(forgotten.TABLE, [forgotten.VIEWER + listed.hash(name) for name in names])
 
 
-def time_poll(topology: str, votes: Votes, code: Path = REPO) -> Timing:
-    """Time `poll close` and `poll result --wait` as an operator runs them, from the last 204 on."""
+def time_poll(topology: str, votes: Votes, code: Path = REPO, *, waits_early: bool = False) -> Timing:
+    """Time a result from the last 204 on, at which an operator runs `poll close`.
+
+    `poll result --wait` starts after that command, or with `waits_early` before the first vote.
+    """
     inventory = live(load(topology))
+    network = inventory.topology.name
     show = series.rehearsal_show(inventory.topology)
     poll = f"vote-{time.strftime('%H%M%S')}"
     names = show, poll, "-t", topology
-    _command(code, "open", *names)
-    with watching_ledger(inventory, show, votes.voters) as watch:
-        idle = services.cpu_ms(inventory.topology.name)
-        idle_cpu_s = idle[REGIONSERVER] / 1000
+    with ExitStack() as stack:
+        start = partial(_start, stack, code)
+        _finish(start("open", *names))
+        start_result = cache(partial(start, "result", *names, "--timeout", "10m"))
+        watch = stack.enter_context(watching_ledger(inventory, show, votes.voters))
+        if waits_early:
+            errors = start_result().stderr
+            assert errors
+            errors.readline()  # it waits
+        idle = services.cpu_ms(network)
         plan = Plan(show, votes.voters, votes.within_s, poll=poll, deadline_s=DEADLINE_S)
         burst, first_sent, last_acked = send_as_phones(inventory, plan, votes.delays_ms)
-        before = services.cpu_ms(inventory.topology.name)
+        before = services.cpu_ms(network)
+        result_before_ms = _cpu_ms_so_far(start_result().pid) if waits_early else 0
         stored = watch()
-        _command(code, "close", *names)
-        closed_s = time.monotonic() - last_acked
-        final, usage, progress = _command(code, "result", *names, "--timeout", "10m")
-        final_s = time.monotonic() - last_acked
-        regionserver_cpu_s = _regionserver_cpu_s(inventory) - idle_cpu_s
-    if busiest := services.describe_since(inventory.topology.name, before):
+        with ThreadPoolExecutor(1) as pool:
+            closing_ = pool.submit(_finish, start("close", *names))
+            if not waits_early:
+                closing_.result()
+            result = _finish(start_result())
+            remaining_ms = services.cpu_ms(network) - before
+        remaining_ms[CLOSE] = closing_.result().cpu_ms
+        remaining_ms[RESULT] = result.cpu_ms - result_before_ms
+        stored.result(DEADLINE_S)
+    if before:
         print(f"CPU until the last 204: {services.describe(before - idle)}", file=sys.stderr)
-        print(f"CPU from the last 204 to the result: {busiest}", file=sys.stderr)
+        print(f"CPU from the last 204 to the result: {services.describe(remaining_ms)}", file=sys.stderr)
     expected = count_choices(Burst(burst.run, plan))  # phones have the same ones, and take longer to compute
-    if Counter(final["votes"]) != expected:
-        raise PrimetimeError(f"the result is {final['votes']}, but the votes were {dict(expected)}")
+    if Counter(result.answer["votes"]) != expected:
+        raise PrimetimeError(f"the result is {result.answer['votes']}, but the votes were {dict(expected)}")
     return Timing(
         accept_s=last_acked - first_sent,
-        closed_s=closed_s,
+        closed_s=closing_.result().ended - last_acked,
         shipped_s=stored.result().at - last_acked,
-        counting_s=progress[COUNTING] - last_acked if COUNTING in progress else None,
-        final_s=final_s,
-        cpu_s=usage.ru_utime + usage.ru_stime,
-        memory_mb=usage.ru_maxrss * 1024 / 1e6,
-        storing_cpu_s=stored.result().regionserver_cpu_s - idle_cpu_s,
-        regionserver_cpu_s=regionserver_cpu_s,
+        final_s=result.ended - last_acked,
+        cpu_s=result.cpu_ms / 1000,
+        memory_mb=result.usage.ru_maxrss * 1024 / 1e6,
+        storing_cpu_s=stored.result().regionserver_cpu_s - idle[REGIONSERVER] / 1000,
+        remaining_ms=remaining_ms,
     )
+
+
+def _cpu_ms_so_far(pid: int) -> int:
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    ticks = sum(map(int, fields[11:15]))  # user and system time, also of its ended children
+    return 1000 * ticks // os.sysconf("SC_CLK_TCK")
 
 
 def count_choices(burst: Burst) -> Counter[str]:
@@ -216,20 +244,25 @@ def _send(inventory: Inventory, burst: Burst, senders: Sequence[Sender]) -> tupl
     return burst, sent.first_sent, sent.last_acked
 
 
-def _command(code: Path, *words: str) -> Run:
-    """Run `primetime poll WORDS` of a revision."""
+def _start(stack: ExitStack, code: Path, *words: str) -> subprocess.Popen[str]:
+    """Start `primetime poll WORDS` of a revision. It ends with the `stack` at the latest."""
     command = [sys.executable, "-m", "primetime", "poll", *words, "--json"]
-    environment, folder = (
-        (child_environment(), None) if code == REPO else (os.environ | {"PYTHONPATH": str(code)}, code)
-    )
-    with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, env=environment, cwd=folder, text=True
-    ) as process:
-        assert process.stdout and process.stderr
-        progress = {line.strip(): time.monotonic() for line in process.stderr}
-        sys.stderr.writelines(f"{line}\n" for line in progress)
-        output = process.stdout.read()
-        _, status, usage = os.wait4(process.pid, 0)
-    if status:
-        raise PrimetimeError(f"poll {words[0]} failed: {output[-1000:]}")
-    return Run(json.loads(output.splitlines()[-1]), usage, progress)
+    environment = child_environment() if code == REPO else os.environ | {"PYTHONPATH": str(code)}
+    folder = None if code == REPO else code
+    pipe = subprocess.PIPE
+    process = subprocess.Popen(command, stdout=pipe, stderr=pipe, env=environment, cwd=folder, text=True)
+    stack.enter_context(process)
+    stack.callback(process.kill)
+    return process
+
+
+def _finish(process: subprocess.Popen[str]) -> Run:
+    assert process.stdout and process.stderr
+    progress = dict.fromkeys(process.stderr)
+    output = process.stdout.read()
+    _, process.returncode, usage = os.wait4(process.pid, 0)
+    ended = time.monotonic()
+    sys.stderr.writelines(progress)
+    if process.returncode:
+        raise PrimetimeError(f"a poll command has failed: {output[-1000:]}")
+    return Run(json.loads(output.splitlines()[-1]), usage, ended)

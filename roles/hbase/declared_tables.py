@@ -9,7 +9,8 @@ from primetime.core.event import SALTS
 
 def tables(servers: int, regions_per_server: int) -> dict[str, list[bytes]]:
     """Return {table: keys between its regions} for a number of RegionServers."""
-    others = dict[str, list[bytes]]((name, []) for name in ("deadletters", "ledger", "forgotten", "polls", "evidence"))
+    names = ("deadletters", "ledger", "forgotten", "polls", "evidence", "arrivals")
+    others = dict[str, list[bytes]]((name, []) for name in names)
     return {"events": salt_splits(max(1, servers) * regions_per_server), **others}
 
 

@@ -91,7 +91,7 @@ def test_tables_have_the_declared_regions(node: LiveNode) -> None:
 
 @master
 def test_tables_keep_what_they_store(node: LiveNode) -> None:
-    """No table has a time to live, or a durability that does not wait for the disk."""
+    """No table but `arrivals` has a time to live, and none has a durability that does not wait for the disk."""
     ours = [table for table in admin.tables(*gateway(node)) if table in tables(1, 1)]
     risks = [risk for table in ours for risk in admin.risks_of_loss(*gateway(node), table)]
     assert not risks, f"{'; '.join(risks)}: see {page('run/store.md')}#your-own-tables-and-files"

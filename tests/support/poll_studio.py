@@ -25,7 +25,7 @@ from primetime.shows.ledger import check, shipped, spool_survey, vanished_spools
 from primetime.shows.polls import cluster_stores, live_counts
 from primetime.shows.polls.actions import live_count_update as after_orders
 from primetime.shows.polls.actions import orders
-from primetime.shows.polls.count import count_jobs
+from primetime.shows.polls.count import count_jobs, following
 from primetime.shows.ready import polls as ready
 from primetime.topology import load
 from primetime.workflows.data import ledger
@@ -105,6 +105,7 @@ class Studio(ExitStack):
             ((cluster_stores, ready, check), "client_of", self._client),
             ((cluster_stores,), "upgrade_tables", lambda _: None),
             ((count_jobs, shipped), "longest_commit_ms", lambda _: 0),  # the test waits for each 204
+            ((following,), "STALLED_AFTER_S", 0),  # the test steps the shippers
             ((spool_survey,), "locator_of", lambda _: locator),
             ((spool_survey,), "_run_on_node", self._survey),
             ((vanished_spools,), "HEARTBEAT_TIMEOUT_S", 0),
@@ -163,9 +164,14 @@ class Studio(ExitStack):
         for nginx in self.members.values():
             self._ship(nginx)
 
+    def copy(self):
+        for nginx in self.members.values():
+            Shipper(nginx.spool, self.hbase, self.server).copy()
+
     def _ship(self, nginx, is_last_run=False):
         shipper = Shipper(nginx.spool, self.hbase, self.server)
         shipper.publish()
+        shipper.copy()
         shipper.ship()
         for path in nginx.spool.glob("*.sealed") if is_last_run else ():
             path.unlink()

@@ -6,6 +6,7 @@ import json
 import sqlite3
 from contextlib import closing
 
+from primetime.agents.shipper.arrival_copier import ArrivalCopier
 from primetime.agents.shipper.forgotten_cache import ForgottenCache
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.poll_publisher import Publisher
@@ -64,6 +65,8 @@ class Shipper:
     """The sinks and the publisher of one spool, stepped by hand."""
 
     def __init__(self, spool, hbase, server, spec=SPEC):
+        self._spool = Spool(spool)
+        self._hbase = hbase
         self._answers = spool / ANSWERS_FILE
         declared = spool / "declared.json"
         declared.write_text(json.dumps({"polls": {"final": vars(spec)}, "shows": [SHOW], "series": {}}))
@@ -77,6 +80,10 @@ class Shipper:
         for sink in sinks or (self.to_hbase, self.to_redis):
             while sink.step() + sink.step():
                 pass
+
+    def copy(self):
+        """Only copy the spool to the table `arrivals`, which an HBase lane does before each of its steps."""
+        ArrivalCopier(self._spool, self._hbase).step(self._spool.scan(), forgotten.read(self._hbase))
 
     def repair(self):
         """Publish, and close one gap after the other, as the publisher's threads do."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from primetime.agents.shipper.segment_digests import SegmentDigests
@@ -43,6 +44,15 @@ class Shipment:
         if self.fd >= 0:
             os.close(self.fd)
         self.fd = -1
+
+
+def in_turns(segments: Iterable[SegmentId], turn: int) -> Iterator[SegmentId]:
+    """Yield each source's segments in order. Another source comes first with each `turn`."""
+    ordered = sorted(segments)
+    sources = list(dict.fromkeys(segment.source for segment in ordered))
+    for index in range(len(sources)):
+        source = sources[(turn + index) % len(sources)]
+        yield from (segment for segment in ordered if segment.source == source)
 
 
 def has_backlog_after(fd: int, offset: int) -> bool:

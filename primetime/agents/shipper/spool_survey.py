@@ -20,6 +20,7 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from zlib import crc32
 
 from primetime.agents.shipper.config import load
 from primetime.core.event import digest, unverified
@@ -60,9 +61,11 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
     redis_offset = int(offset) if number == str(segment.number) and offset.isdecimal() else 0
     valid = {"hbase": tuple(hbase_position) == (0, 0, 0), "redis": redis_offset == 0}
     seconds: list[tuple[int, int]] = []
+    crc = 0
     with spool.opened(segment) as fd:
         reader = SegmentReader(fd, error_timeout_s=0)
         for record in _records(reader, spool, segment, kind):
+            crc = crc32(record.crc.to_bytes(4), crc)
             if not seconds or record.received_ms // 1000 != seconds[-1][0] // 1000:
                 seconds.append((record.received_ms, reader.events - record.number))
             valid["hbase"] |= [reader.offset, reader.records, reader.events] == list(hbase_position)
@@ -74,6 +77,7 @@ def _segment(spool: Spool, segment: SegmentId, kind: Kind, positions: Positions)
             "bytes": reader.offset,
             "records": reader.records,
             "events": reader.events,
+            "crc": crc,
             "fault": reader.fault._asdict() if reader.fault else None,
             "misplaced": [sink for sink, is_valid in valid.items() if not is_valid],
             "seconds": seconds,

@@ -10,10 +10,11 @@ void digests(u64 count, const u8 *texts, const u64 *lengths, u8 *out); /* of loo
 
 enum { PARTITIONS = 1024, KEY_MASK = (1 << 30) - 1 }; /* as in usual_votes.py */
 enum { RECEIPT_BYTES = 43 };                          /* without its three texts */
-enum { MAX_USER = 255, MAX_NAME = 64, MAX_DIGITS = 9, ID_LENGTH = 26 };
-enum { ID, POS_MS, USER, TYPE, DATA, POLL, CHOICE, PLACE, ROUND, FIELDS };
+enum { MAX_USER = 255, MAX_NAME = 64, MAX_POS_MS = 86400000, ID_LENGTH = 26 };
+enum { ID, SHOW, POS_MS, USER, TYPE, DATA, POLL, CHOICE, PLACE, ROUND, FIELDS };
 enum { ABSENT, STRING, NUMBER, OBJECT };
-static const char KEYS[FIELDS][12] = {"id", "pos_ms", "user", "type", "data", "poll", "choice", "place", "poll_round"};
+static const char KEYS[FIELDS][12] = {"id",   "show", "pos_ms", "user",  "type",
+                                      "data", "poll", "choice", "place", "poll_round"};
 
 typedef struct {
     const u8 *text;
@@ -22,7 +23,7 @@ typedef struct {
 
 typedef struct {
     u64 salt, opened_ms, closed_ms, places, choices, first_round, previous_ms;
-    char names[][MAX_NAME + 1]; /* of the poll, then of its choices */
+    char names[][MAX_NAME + 1]; /* of the poll, then of its choices, then of its show */
 } Poll;
 
 typedef struct {
@@ -40,6 +41,17 @@ static int is_ascii_string(const Value *value) {
     u8 bits = 0;
     for (u64 at = 0; at < value->size; at++) bits |= value->text[at];
     return value->kind == STRING && value->size && bits < 128;
+}
+
+static int is_ulid(const Value *value) {
+    const u64 alphabet = 0x7df6dfe03ffULL; /* a bit for each letter of Crockford's base 32, from '0' on */
+    if (value->kind != STRING || value->size != ID_LENGTH || value->text[0] > '7') return 0;
+    u64 are_valid = 1;
+    for (u64 at = 0; at < ID_LENGTH; at++) {
+        u8 letter = value->text[at] - '0';
+        are_valid &= (letter < 64) & (alphabet >> (letter & 63));
+    }
+    return are_valid;
 }
 
 /* Both readers return the position after what they have read, or 0. One space may come first. */
@@ -78,8 +90,9 @@ static const u8 *read_vote(const u8 *p, const Poll *poll, u64 at_ms, Vote *vote)
     CLEAR(fields, sizeof fields);
     if (!(p = read_object(p, fields, ID, POLL)) || *p != '\n') return 0;
     if (!equals(fields + TYPE, "vote") || !equals(fields + POLL, poll->names[0])) return 0;
-    if (!is_ascii_string(id) || id->size != ID_LENGTH || !is_ascii_string(user) || user->size > MAX_USER) return 0;
-    if (fields[POS_MS].kind != NUMBER || fields[POS_MS].size > MAX_DIGITS || fields[PLACE].kind == STRING) return 0;
+    if (fields[SHOW].kind != STRING || !equals(fields + SHOW, poll->names[poll->choices + 1])) return 0;
+    if (!is_ulid(id) || !is_ascii_string(user) || user->size > MAX_USER) return 0;
+    if (fields[POS_MS].kind != NUMBER || fields[POS_MS].number > MAX_POS_MS || fields[PLACE].kind == STRING) return 0;
     int is_of_earlier_round = fields[ROUND].number && fields[ROUND].number < poll->first_round;
     if (is_of_earlier_round && poll->previous_ms <= at_ms && at_ms < poll->closed_ms) return 0;
     u64 place = poll->places > 1 && fields[PLACE].kind ? fields[PLACE].number : 1, number = poll->choices;
@@ -115,9 +128,12 @@ static u8 *pack(u8 *to, u8 marker, u64 number) {
  * `ends` has zeros, and gets the end of each partition. `counts` grow by their receipts. `are_left` gets a 1 for each
  * other line that matches PATTERN of lookalikes.py. `room` has 12 words for each line. `out` first holds the texts to
  * hash, so it has twice the size of the lines.
+ *
+ * `stored` has the digest of each line. With `are_masks` it has 0, or all bits for an unverified event, and each usual
+ * vote gets its digest there.
  */
-u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, const u64 *stored, const u64 *times, const Poll *poll,
-               u64 *room, u8 *are_left, u64 *counts, u64 *ends, u8 *out) {
+u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, u64 *stored, const u64 *times, const u64 *are_masks,
+               const Poll *poll, u64 *room, u8 *are_left, u64 *counts, u64 *ends, u8 *out) {
     u64 *lengths = room, *hashes = room + 2 * count, usual = 0;
     Vote *votes = (Vote *)(room + 4 * count);
     const u8 *after_lines = lines + *bytes;
@@ -144,6 +160,7 @@ u64 read_votes(u64 count, const u8 *lines, const u64 *bytes, const u64 *stored, 
     for (u64 n = 0; n < usual; n++) {
         const Vote *vote = votes + n;
         u64 key = hashes[2 * n + 1] & KEY_MASK, at_ms = times[vote->line];
+        if (*are_masks) stored[vote->line] ^= hashes[2 * n];
         to = out + ends[key % PARTITIONS];
         *to++ = ARRAY_OF_TEN;
         to = pack(to, UINT32, key);

@@ -13,7 +13,7 @@ from primetime.data.storage.hbase import Hbase
 if TYPE_CHECKING:
     import psycopg
 
-OWN_TABLES = frozenset(("events", "deadletters", "ledger", "forgotten", "polls", "evidence"))
+OWN_TABLES = frozenset(("events", "deadletters", "ledger", "forgotten", "polls", "evidence", "arrivals"))
 OWN_FOLDERS = ("/hbase", "/primetime-snapshot-scans", "/system")  # the last is that of HDFS's balancer
 # These follow from HBase: `warehouse rebuild` and `audience settle` fill them again.
 DERIVED_IN_WAREHOUSE = (

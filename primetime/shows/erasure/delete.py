@@ -12,6 +12,7 @@ from primetime.core.messages.progress import Progress
 from primetime.data.storage.counts.keys import is_bookkeeping
 from primetime.data.storage.hbase import Hbase
 from primetime.data.storage.polls import in_hbase, in_redis, in_warehouse
+from primetime.data.storage.tables import arrivals
 from primetime.data.storage.tables.dead_letters import TABLE
 from primetime.data.storage.tables.erasures import is_of_show
 from primetime.shows.ledger.dead_letters import Letter, read
@@ -81,6 +82,7 @@ def remove(
 
     Events are deleted first, because counts and tables would be computed from them again.
     """
+    arrivals.clear(hbase)
     for slice_ in range(SALTS):
         progress(f"removing {show} from HBase: slice {slice_ + 1} of {SALTS}")
         rows = iter(dict.fromkeys(row for row, *_ in _cells(hbase, show, slice_)))

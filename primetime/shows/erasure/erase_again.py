@@ -16,7 +16,7 @@ from primetime.core.messages.progress import Progress
 from primetime.core.waiting import pause
 from primetime.data.storage.hbase import Hbase, HbaseUnavailable
 from primetime.data.storage.polls import erased_votes, in_hbase
-from primetime.data.storage.tables import digests, erasures, forgotten
+from primetime.data.storage.tables import arrivals, digests, erasures, forgotten
 from primetime.data.storage.tables.erasures import Erasures
 from primetime.data.storage.tables.forgotten import ForgottenViewers
 from primetime.data.storage.tables.slices import read_slices
@@ -130,6 +130,7 @@ def from_hbase(hbase: Hbase, erased: Erasures, declared: Collection[str] = ()) -
     """
     if not erased:
         return
+    arrivals.clear(hbase)
     for show, until_ms in erased.shows.items():
         in_hbase.remove_show(hbase, show, until_ms)
     whole_rows: list[bytes] = []

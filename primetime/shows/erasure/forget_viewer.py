@@ -16,7 +16,7 @@ from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.data.storage.hbase import Hbase
 from primetime.data.storage.hbase.key_values import ScannedCell
 from primetime.data.storage.polls import erased_votes
-from primetime.data.storage.tables import digests
+from primetime.data.storage.tables import arrivals, digests
 from primetime.data.storage.tables.dead_letters import TABLE
 from primetime.data.storage.tables.forgotten import ForgottenViewers, hint_for, viewer_of
 from primetime.data.storage.tables.slices import read_slices
@@ -68,6 +68,7 @@ def find_events(hbase: Hbase, viewers: Collection[str], progress: Progress) -> l
 
 
 def from_hbase(hbase: Hbase, events: Sequence[StoredEvent]) -> None:
+    arrivals.clear(hbase)  # it may also have events that are still on their way to `events`
     erased_votes.record(hbase, ((*event[:3], at_ms) for event in events for at_ms in event.receipts_ms))
     for show, of_show in groupby(sorted(events, key=attrgetter("show")), attrgetter("show")):
         digests.write_off(hbase, show, [event.qualifier for event in of_show])
@@ -79,6 +80,10 @@ def is_stored(hbase: Hbase, event: StoredEvent) -> bool:
     """A deletion misses a cell whose time is in the future, as from a collector with a wrong clock."""
     cells = hbase.scan("events", event.row, event.row + b"\0", prefix=event.qualifier[:-DIGEST_LENGTH], keys_only=True)
     return event.qualifier in [cell[1] for cell in cells]
+
+
+def count_arrivals(hbase: Hbase, viewers: Collection[str]) -> int:
+    return sum(viewer_of(event) in viewers for event in arrivals.find_lines(hbase))
 
 
 def find_dead_letters(hbase: Hbase, viewers: Collection[str]) -> list[bytes]:

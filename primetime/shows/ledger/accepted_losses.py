@@ -3,18 +3,21 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
 import msgspec
 
+from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.native.loops import cut
 from primetime.data.backup.cells import scanned
 from primetime.data.storage.hbase import Hbase
 from primetime.data.storage.spool.directory import SegmentId
-from primetime.data.storage.tables import digests, spool_records
+from primetime.data.storage.tables import arrivals, digests, forgotten, spool_records
+from primetime.data.storage.tables.batch import Batch
 from primetime.data.storage.tables.ledger import ACCEPTED, CORRUPT, LOST, TABLE, Ledger, Row
 from primetime.data.storage.tables.spool_records import SpoolState
 from primetime.shows.ledger.segment_status import LEFT_BEHIND, LOSS_KINDS, POSSIBLY_LOST, UNREAD_SPOOL, Discrepancy
@@ -45,7 +48,7 @@ def require_no_adoption(losses: Sequence[Discrepancy], volumes: Sequence[Surveye
 def accept(hbase: Hbase, losses: Sequence[Discrepancy], date: str, comparisons: Sequence[Comparison] = ()) -> None:
     """Record the losses as accepted on `date`. `comparisons` name the missing events of each show."""
     ledger = Ledger(hbase)
-    shows_to_list = set[str]()
+    shows_to_list = _store_copies(hbase, losses)  # first, since nothing leads here again afterwards
     for loss in losses:
         if loss.segment:
             row = _give_up_segments(hbase, ledger, loss.segment, loss.last, date)
@@ -59,6 +62,29 @@ def accept(hbase: Hbase, losses: Sequence[Discrepancy], date: str, comparisons: 
                 shows_to_list.add(comparison.show)
     for show in shows_to_list:  # so that a further loss is noticed, also among the events that had no digests
         digests.add_cells(hbase, f"accepted/{time.time_ns()}", show, scanned(hbase, "events", show))
+
+
+def _store_copies(hbase: Hbase, losses: Sequence[Discrepancy]) -> set[str]:
+    """Store the events of lost segments and spools that the table `arrivals` still has. Returns their shows."""
+    keys = [key for key in arrivals.all_keys(hbase) if any(_includes(loss, key.segment) for loss in losses)]
+    if not keys:
+        return set()
+    viewers = forgotten.read(hbase)
+    stored = Counter[str]()
+    for key, copies in arrivals.read(hbase, keys):
+        batch = Batch(viewers)
+        batch.add(key.segment, [copy.as_record() for copy in copies])
+        hbase.put("events", batch.rows)
+        stored += batch.progress[key.segment].stored
+    if stored:
+        notices.send(f"stored the recent copies that HBase had of lost votes of {', '.join(sorted(stored))}")
+    return set(stored)
+
+
+def _includes(loss: Discrepancy, segment: SegmentId) -> bool:
+    if loss.segment:
+        return segment.source == loss.segment.source and loss.segment.number <= segment.number <= loss.last
+    return loss.what == POSSIBLY_LOST and segment.source.startswith(loss.name)
 
 
 def _give_up_segments(hbase: Hbase, ledger: Ledger, first: SegmentId, last: int, date: str) -> Row:

@@ -47,6 +47,8 @@ class ShippingCheck:
     files: Mapping[str, SurveyedSegment] = field(default_factory=dict)  # the segments in the spools
     totals: Mapping[str, int] = field(default_factory=dict)  # Redis' counts by show
     spools: Mapping[str, Sequence[str]] = field(default_factory=dict)  # collector → the ULIDs of its spools
+    awaited: Sequence[SegmentId] = ()  # the segments with the backlog
+    is_proved_but_for_backlog: bool = False
 
     @property
     def verdict(self) -> Verdict:
@@ -67,13 +69,11 @@ def shipped_beyond(
     since_ms: int = 0,
     client: redis.Redis | None = None,
     later_ms: Mapping[str, int] | None = None,
-    commit_ms: int | None = None,
+    written_ms: Mapping[str, int] | None = None,
 ) -> ShippingCheck:
     """Run `check_shipped` once on a cluster's spools, including the volumes of lost members."""
-    survey = partial(_survey, inventory)
-    if commit_ms is None:
-        commit_ms = longest_commit_ms(inventory)
-    return check_shipped(hbase, survey, show, until_ms, since_ms, client=client, commit_ms=commit_ms, later_ms=later_ms)
+    check = partial(check_shipped, hbase, partial(_survey, inventory), show, until_ms, since_ms, client=client)
+    return check(commit_ms=longest_commit_ms(inventory), later_ms=later_ms, written_ms=written_ms)
 
 
 @on_controller
@@ -91,12 +91,14 @@ def check_shipped(
     client: redis.Redis | None = None,
     commit_ms: int = 0,
     later_ms: Mapping[str, int] | None = None,
+    written_ms: Mapping[str, int] | None = None,
 ) -> ShippingCheck:
     """Check the events that were received from `since_ms` to `until_ms`, by their collectors' clocks.
 
     A loss counts unless it is known to lie outside of that period. Redis is a further witness if it answers, and the
     only one of a lost spool on hosts of version 0.3.0. This does not show that HBase still has the events.
-    `later_ms` lengthens the period for the backlog of some collectors.
+    `later_ms` lengthens the period for the backlog of some collectors. An event takes up to `commit_ms` to reach its
+    spool, unless its collector has reported in `written_ms` that all from before that time have.
     """
     table = hbase.identity()
     counts = redis_progress.read(client)
@@ -106,7 +108,9 @@ def check_shipped(
     period = _Period(hbase, files, since_ms, until_ms)
     later_ms = later_ms or {}
     backlogs = {spool.node: _backlog(accounts, spool, until_ms + later_ms.get(spool.node, 0)) for spool in spools}
-    waiting = list(_reasons_to_wait(accounts, spools, backlogs, until_ms + commit_ms))
+    settled = {node for node, at_ms in (written_ms or {}).items() if at_ms > until_ms}
+    unsettled = [spool for spool in spools if spool.node not in settled]
+    waiting = list(_reasons_to_wait(accounts, unsettled, until_ms + commit_ms))
     waiting += [
         f"{account.node}: {account.segment} must be shipped again, because the table events was replaced"
         for account in accounts.segments
@@ -127,17 +131,23 @@ def check_shipped(
         witnesses.append("Redis")
     spools_read = sum(not spool.trouble for spool in spools)
     compared = f"{plural(spools_read, 'spool')} with {', '.join(witnesses)}"
+    events = {node: sum(account.waiting for account in backlog) for node, backlog in backlogs.items() if backlog}
+    in_spools = [
+        f"{node}: {plural(count, 'event waits', 'events wait')} in its spool" for node, count in events.items()
+    ]
     return ShippingCheck(
         compared=(compared, *period.reservations(accounts)),
         lost=tuple(lost),
-        waiting=tuple(waiting),
-        backlog=sum(backlogs.values()),
+        waiting=(*in_spools, *waiting),
+        backlog=sum(events.values()),
         read=sum(account.row.read_by_show.get(show, 0) for account in accounts.segments),
         table=table,
         accounts=accounts.segments,
         files=files,
         totals=counts.totals,
         spools={spool.node: spool.spools for spool in spools if not spool.trouble},
+        awaited=[account.segment for backlog in backlogs.values() for account in backlog],
+        is_proved_but_for_backlog=not (lost or waiting),
     )
 
 
@@ -153,20 +163,16 @@ def wait_for_backlog(hbase: Hbase, show: str, shipped: ShippingCheck, until: flo
         totals.append(sum(events_read(hbase, show).values()))
 
 
-def _backlog(accounts: Accounts, spool: SurveyedSpool, until_ms: int) -> int:
+def _backlog(accounts: Accounts, spool: SurveyedSpool, until_ms: int) -> list[Account]:
     own = (account for account in accounts.segments if account.node == spool.node)
-    return sum(account.waiting for account in own if (account.oldest_ms or 0) <= until_ms)
+    return [account for account in own if account.waiting and (account.oldest_ms or 0) <= until_ms]
 
 
-def _reasons_to_wait(
-    accounts: Accounts, spools: Sequence[SurveyedSpool], backlogs: Mapping[str, int], committed_ms: int
-) -> Iterator[str]:
+def _reasons_to_wait(accounts: Accounts, unsettled: Sequence[SurveyedSpool], committed_ms: int) -> Iterator[str]:
     for node in accounts.elsewhere:
         yield f"{node}: its spool is in use, but the host is not in the topology"
-    for spool in spools:
-        if events := backlogs[spool.node]:
-            yield f"{spool.node}: {plural(events, 'event waits', 'events wait')} in its spool"
-        elif not spool.trouble and spool.at_ms < committed_ms:
+    for spool in unsettled:
+        if not spool.trouble and spool.at_ms < committed_ms:
             yield f"{spool.node}: by its clock, events may arrive for {committed_ms - spool.at_ms:,} ms"
 
 

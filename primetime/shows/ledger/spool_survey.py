@@ -49,6 +49,7 @@ class SurveyedSegment(msgspec.Struct, frozen=True):
     seconds: list[tuple[int, int]]  # (received_ms, preceding events) for each second with events
     fault: SurveyedFault | None = None
     modified_ms: int | None = None
+    crc: int | None = None  # as in the ledger's rows; version 0.12.0 reports none
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ import redis
 
 from primetime.core import http_client
 from primetime.core.processes import job_calls
+from primetime.inventory.model import Inventory
 
 TOLERANCE_MS = 500
 RESPONSE_S = 1.5
@@ -23,12 +24,14 @@ FIRST_RESPONSE_S = 5.0  # through ssh, a request includes a login
 MAX_PARALLEL_READS = 16
 TIME_HEADER = "Primetime-Time"  # of a collector's GET /live, in epoch ms
 TOKENS_HEADER = "Primetime-Tokens"  # its `collector_tokens`
+WRITTEN_HEADER = "Primetime-Written"  # its spool has all events from before this time; version 0.12.0 does not tell
 
 
 class _Reading(NamedTuple):
     at_ms: int
     rounding_ms: int  # by how much it may be rounded down
     tokens: str = ""
+    written_ms: int = 0
 
 
 class Offset(NamedTuple):
@@ -52,6 +55,7 @@ class Clocks:
     ahead_ms: int = 0
     off_ms: dict[str, int] = field(default_factory=dict)
     tokens: tuple[str, ...] = ()  # the `collector_tokens` that collectors have reported with their time
+    written_ms: dict[str, int] = field(default_factory=dict)  # by collector, for those that have reported it
 
     def now_ms(self) -> int:
         return time.time_ns() // 1_000_000 + self.ahead_ms
@@ -88,7 +92,7 @@ class CollectorClocks:
 
     def __init__(self, collectors: Mapping[str, tuple[str, int]]) -> None:
         self._collectors, self._began_s = collectors, time.monotonic()
-        self._answers = SimpleQueue[tuple[str, tuple[Offset, str] | None]]()
+        self._answers = SimpleQueue[tuple[str, tuple[Offset, _Reading] | None]]()
         self._slots, self._has_ended = threading.Semaphore(MAX_PARALLEL_READS), False
         for node in collectors:
             threading.Thread(target=self._ask, args=(node,), daemon=True).start()
@@ -103,15 +107,17 @@ class CollectorClocks:
         is_disputed = any(offset.beyond(0) for offset in offsets.values())
         of_redis = _measure(partial(_redis_time, client)) if client and is_disputed else None
         clocks = agree(offsets, [of_redis[0]] if of_redis else [])
-        return replace(clocks, tokens=tuple(sorted({tokens for _, tokens in answers.values()})))
+        tokens = tuple(sorted({reading.tokens for _, reading in answers.values()}))
+        written_ms = {node: reading.written_ms for node, (_, reading) in answers.items() if reading.written_ms}
+        return replace(clocks, tokens=tokens, written_ms=written_ms)
 
     def _ask(self, node: str) -> None:
         with self._slots:
             if not self._has_ended:
                 self._answers.put((node, _measure(partial(_collector_time, *self._collectors[node]))))
 
-    def _wait(self) -> dict[str, tuple[Offset, str]]:
-        answers: dict[str, tuple[Offset, str]] = {}
+    def _wait(self) -> dict[str, tuple[Offset, _Reading]]:
+        answers: dict[str, tuple[Offset, _Reading]] = {}
         with suppress(Empty):
             for _ in self._collectors:
                 until_s = self._began_s + (RESPONSE_S if answers else FIRST_RESPONSE_S)
@@ -121,18 +127,24 @@ class CollectorClocks:
         return answers
 
 
-def _measure(ask: Callable[[], _Reading]) -> tuple[Offset, str] | None:
+def ask_collectors(inventory: Inventory) -> CollectorClocks:
+    nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
+    return CollectorClocks({node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes})
+
+
+def _measure(ask: Callable[[], _Reading]) -> tuple[Offset, _Reading] | None:
     before_ms = Clocks().now_ms()
     try:
-        at_ms, rounding_ms, tokens = ask()
+        reading = ask()
     except (OSError, ValueError, http.client.HTTPException, redis.RedisError):
         return None
-    return Offset(at_ms - Clocks().now_ms() - 1, at_ms + rounding_ms - before_ms), tokens
+    return Offset(reading.at_ms - Clocks().now_ms() - 1, reading.at_ms + reading.rounding_ms - before_ms), reading
 
 
 def _collector_time(address: str, port: int) -> _Reading:
     with http_client.urlopen(f"http://{address}:{port}/live", RESPONSE_S) as response:
-        return _Reading(int(response.headers.get(TIME_HEADER, "")), 1, response.headers.get(TOKENS_HEADER, ""))
+        header = response.headers.get
+        return _Reading(int(header(TIME_HEADER, "")), 1, header(TOKENS_HEADER, ""), int(header(WRITTEN_HEADER, "0")))
 
 
 def _redis_time(client: redis.Redis) -> _Reading:

@@ -10,14 +10,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from primetime.data.storage.hbase import Hbase
 from primetime.data.storage.hbase.encoding import Period
 from primetime.data.storage.polls.records import Poll
 from primetime.data.storage.polls.tally import EARLY, FaultyVotes
 from primetime.shows.polls.clocks import TOLERANCE_MS
-from primetime.shows.polls.count.ballots import IsOpen, Part, Scan
-from primetime.shows.polls.count.completeness import periods_with_votes
-from primetime.shows.polls.count.counting import Count, mistakes, other_broadcasts
+from primetime.shows.polls.count.ballots import Part
+from primetime.shows.polls.count.counting import Count, mistakes
 from primetime.shows.polls.times import format_length, start_of_recent
 from primetime.topology.shows.schedule import Broadcast
 
@@ -145,24 +143,17 @@ def later_receipts(poll: Poll, doubts: Iterable[Doubt]) -> dict[str, int]:
     return dict(later_ms)
 
 
-def judge(
-    hbase: Hbase,
-    poll: Poll,
-    count: Count,
-    is_open: IsOpen,
-    doubts: Sequence[Doubt],
-    digests_of: Callable[[Doubt], Set[bytes] | None],
-) -> Judgement:
+def judge(count: Count, doubts: Sequence[Doubt], digests_of: Callable[[Doubt], Set[bytes] | None]) -> Judgement:
     """Weigh the unverified and faulty votes together with all other doubts. Raises HbaseUnavailable.
 
     Each step costs more than the one before, and is only taken if that one leaves the winner in doubt.
     """
     if all(doubt.kind == EARLY for doubt in doubts) and _are_too_few(count, has_early=bool(doubts)):
         return _conclude(count, _known_effect(count), ())
-    judgement = _conclude(count, _weigh(hbase, poll, is_open, doubts), doubts)
+    judgement = _conclude(count, _weigh(count, doubts), doubts)
     if judgement.could_decide and any(doubt.node for doubt in doubts):
         doubts = [replace(doubt, digests=digests_of(doubt)) if doubt.node else doubt for doubt in doubts]
-        judgement = _conclude(count, _weigh(hbase, poll, is_open, doubts), doubts)
+        judgement = _conclude(count, _weigh(count, doubts), doubts)
     return judgement
 
 
@@ -185,10 +176,9 @@ def _known_effect(count: Count) -> _Effect:
     return _Effect(gains[UNVERIFIED] + gains[FAULTY], Counter(count.faulty.losses), kinds)
 
 
-def _weigh(hbase: Hbase, poll: Poll, is_open: IsOpen, doubts: Sequence[Doubt]) -> _Effect:
+def _weigh(count: Count, doubts: Sequence[Doubt]) -> _Effect:
     effect = _Effect()
-    scan = Scan(poll, is_open, only_votes=True, wanted=frozenset())
-    for part in scan.parts(hbase, periods_with_votes(hbase, poll), other_broadcasts(hbase, poll)):
+    for part in count.parts():
         for votes in _group_by_voter(part, doubts):
             if not all(vote.is_certain for vote in votes):
                 effect.add_voter(votes)

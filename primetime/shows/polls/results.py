@@ -10,21 +10,19 @@ from typing import Any, NamedTuple
 import msgspec
 
 from primetime.core import program
-from primetime.core.event import DIGEST_LENGTH
 from primetime.core.records.verdict import Verdict
 from primetime.data.storage.polls import in_hbase
-from primetime.data.storage.polls.records import REHEARSED, RESULT, FinalResult, Poll, parse_polls
+from primetime.data.storage.polls.records import REHEARSED, RESULT, FinalResult, Poll
 from primetime.data.storage.polls.tally import KINDS, FaultyVotes, Tally
 from primetime.shows.ledger.shipped import ShippingCheck
 from primetime.shows.polls import doubts, live_counts
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.count import receivers
-from primetime.shows.polls.count.completeness import count_and_compare, count_so_far
+from primetime.shows.polls.count.completeness import Arrived, count_and_compare, count_so_far
 from primetime.shows.polls.count.counting import Count
 from primetime.shows.polls.stores import HBASE, REDIS, Conflict, NoStore, Stores
 from primetime.shows.polls.times import format_time, utc
 
-LARGE_POLL_EVENTS = 250_000  # about 80 MB of a RegionServer's memory; fewer are not worth a file for each region
 AS_COUNTED = "--as-counted"
 REHEARSAL = "this round is a rehearsal"
 PREVIEW = "the closing can still be undone"
@@ -157,15 +155,16 @@ def record_result(
     circumstances: Circumstances,
     *,
     as_counted: bool,
+    arrived: Arrived | None = None,
 ) -> tuple[Verdict, Standing | None]:
     """Count a poll that is due, and record the result if no vote is missing. Raises HbaseUnavailable.
 
     Also returns a count that is held back. Doubts and accepted losses do not hold back one `as_counted`.
     """
     assert poll.opened and poll.closed
-    if not shipped.verdict.is_proved:
+    if not (arrived or shipped.verdict.is_proved):
         return shipped.verdict, None
-    count, verdict = count_and_compare(stores.hbase, poll, shipped, stores.open_polls(poll))
+    count, verdict = count_and_compare(stores.hbase, poll, shipped, stores.open_polls(poll), arrived)
     if stores.copies[HBASE].keys() - in_hbase.read(stores.hbase, poll.show).keys():
         return Verdict.failed("the poll was deleted during the count"), None
     if not verdict.is_proved:
@@ -189,23 +188,7 @@ def record_result(
         stores.decide(poll, poll.record(REHEARSED if poll.is_rehearsal else RESULT, result))
     except Conflict as conflict:
         return Verdict.not_proved(conflict.message), None
-    _make_room_for_next_poll(stores, poll, count)
     return verdict, None
-
-
-def _make_room_for_next_poll(stores: Stores, poll: Poll, count: Count) -> None:
-    """Have HBase write a large poll's events to files, unless a poll of the same time has yet to count them.
-
-    In memory they would force a flush during the next burst, and its count would pass over each of them.
-    """
-    if len(count.identities) < LARGE_POLL_EVENTS * DIGEST_LENGTH:
-        return
-    window = poll.window
-    for other in parse_polls(stores.records).values():
-        overlaps = other.window.opened_ms < window.closed_ms and window.opened_ms < other.window.closed_ms
-        if overlaps and not other.result:
-            return
-    stores.hbase.suggest_flush("events")
 
 
 def _judge(
@@ -216,7 +199,7 @@ def _judge(
             return None
         return receivers.find_digests(stores.hbase, poll, shipped, circumstances.read_spool, doubt.node, doubt.periods)
 
-    return doubts.judge(stores.hbase, poll, count, stores.open_polls(poll), circumstances.doubts, digests_of)
+    return doubts.judge(count, circumstances.doubts, digests_of)
 
 
 def _why_times_are_wrong(stores: Stores, poll: Poll) -> str:

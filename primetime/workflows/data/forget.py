@@ -144,7 +144,8 @@ def erase(
 
     progress("checking that nothing is left")
     left = _survey(stores, viewers, [event for event in events if forget_viewer.is_stored(stores.hbase, event)])
-    remains = {"events in HBase": left.events.total(), "dead letters": left.dead_letters}
+    in_hbase = left.events.total() + forget_viewer.count_arrivals(stores.hbase, viewers)
+    remains = {"events in HBase": in_hbase, "dead letters": left.dead_letters}
     if stores.redis:
         remains["ballots in Redis"] = len(list(find_ballots(stores.redis, viewers)))
     if stores.postgres:

@@ -17,7 +17,7 @@ from primetime.data.storage.polls.tally import FaultyVotes
 from primetime.data.storage.tables import ledger
 from primetime.data.storage.tables.slices import ORDER
 from primetime.shows.polls import doubts
-from primetime.shows.polls.count import ballots, counting
+from primetime.shows.polls.count import ballots, counting, partitions
 from primetime.shows.polls.count.ballots import Sample, Scan
 from primetime.shows.polls.count.counting import ALL_TIME, Count
 from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot, nonzero
@@ -101,7 +101,7 @@ def test_the_ballots_number_voters_and_their_votes_from_the_latest(language, mon
 
 
 def test_each_voter_has_an_own_number_also_after_votes_went_to_disk(language, monkeypatch):
-    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 5)
+    monkeypatch.setattr(partitions, "MAX_BUFFERED_RECEIPTS", 5)
     count = Count(stored(*(vote(f"u{n % 20}", "a", n, salt=n % 7) for n in range(40))), poll())
     rows = zlib.decompress(b"".join(count.pieces)).decode().splitlines()[1:]
     assert [row.split(",")[:2] for row in rows] == [[str(n), recency] for n in range(1, 21) for recency in "12"]
@@ -180,7 +180,7 @@ def test_the_doubt_of_a_late_opening_concerns_only_valid_votes_of_its_period():
     others = vote("dan", "b", verified=False, **early), vote("eve", "b", at_ms=(EARLY_MS - 1,))
     hbase = stored(*votes, *others)
     late_opening = doubts.Doubt("early", ((EARLY_MS, OPENED_MS),))
-    judgement = doubts.judge(hbase, poll(), Count(hbase, poll()), is_semi, [late_opening], None)
+    judgement = doubts.judge(Count(hbase, poll(), is_open=is_semi), [late_opening], None)
     assert judgement.sentence.startswith("unverified and early votes could change the winner")
     assert sorted(judgement.sentence.partition("(")[2].removesuffix(")").split(", ")) == ["1 for a", "1 for b"]
 
@@ -240,9 +240,9 @@ def test_votes_go_to_disk_each_time_that_the_buffers_are_full(language, monkeypa
             return super().write(data)
 
     sizes = []
-    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 3)
+    monkeypatch.setattr(partitions, "MAX_BUFFERED_RECEIPTS", 3)
     monkeypatch.setattr(ballots, "TemporaryFile", lambda **_: File())
-    monkeypatch.setattr(ballots._Partitions, "read", lambda *_: ())
+    monkeypatch.setattr(partitions.Partitions, "read", lambda *_: ())
     list(Scan(poll()).parts(stored(*(vote("ann", "a", salt=salt) for salt in range(votes))), ALL_TIME))
     assert len(sizes) == writes
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from primetime.shows.polls.count import ballots
+from primetime.shows.polls.count import partitions
 from tests.support.faulty_votes import MISTAKES
 from tests.support.ledger_checks import ship
 from tests.support.polls import CLOSED_MS, OPENED_MS, Operator, ballot, nonzero
@@ -31,7 +31,7 @@ def changed(vote, change):
 
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_a_faulty_vote_is_in_one_number_and_puts_a_close_result_in_doubt(tmp_path, monkeypatch, mistake):
-    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 2)
+    monkeypatch.setattr(partitions, "MAX_BUFFERED_RECEIPTS", 2)
     kind, change = MISTAKES[mistake]
     result = result_of(tmp_path, ballot("ann", "a"), changed(ballot("bob", "b"), change))
     assert nonzero(result.tally.votes | result.tally.uncounted) == {"a": 1, kind: 1}

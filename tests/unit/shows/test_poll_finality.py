@@ -119,7 +119,7 @@ def test_the_votes_are_read_again_only_if_uncounted_ones_could_matter(
     monkeypatch.setattr(doubts, "_weigh", lambda *_: scans.append(1) or doubts._Effect())
     tally = Tally({"a": lead, "b": 0}, early=early, unverified=unverified, stray=faulty)
     count = SimpleNamespace(tally=tally, unverified_voters={"b": unverified}, faulty=FaultyVotes({"b": faulty}))
-    doubts.judge(None, POLL, count, None, list(doubts.of_opening(POLL, None)), None)
+    doubts.judge(count, list(doubts.of_opening(POLL, None)), None)
     assert bool(scans) is is_scanned
 
 
@@ -194,7 +194,7 @@ def test_an_open_segment_of_which_hbase_returns_nothing_gives_no_result(tmp_path
 def test_three_periods_cover_the_window_and_its_segments_with_the_least_extra_time(segments, open_starts, periods):
     poll = Poll(SHOW, "final", SPEC, Mark(100, SPEC), Mark(200, SPEC))
     summaries = [Summary(first_ms, last_ms, 1, None) for first_ms, last_ms in segments]
-    assert completeness._periods_to_scan(poll, summaries, open_starts) == periods
+    assert completeness._periods_to_scan([poll.window[:2]], summaries, open_starts) == periods
 
 
 @pytest.fixture
@@ -331,7 +331,8 @@ def test_only_the_shows_open_segments_with_a_file_add_their_first_time():
         accounts.append(Account(SegmentId("source", number), number, "c-1", Row(state, stored_by_show={show: 1})))
         if times_ms is not None:
             files[str(accounts[-1].segment)] = SimpleNamespace(seconds=[(at_ms, 0) for at_ms in times_ms])
-    assert completeness._open_segment_starts(SHOW, ShippingCheck((), (), (), accounts=accounts, files=files)) == [30]
+    shipped = ShippingCheck((), (), (), accounts=accounts, files=files)
+    assert completeness._open_segment_starts(SHOW, shipped, ()) == [30]
 
 
 @pytest.mark.parametrize(("summarised", "is_complete"), [(6, False), (7, True)])

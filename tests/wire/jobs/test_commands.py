@@ -71,10 +71,11 @@ def cluster(tmp_path_factory):
             connection.request("POST", "/events", b"[%b]" % b",".join(votes))
             with connection.getresponse() as response:
                 assert response.status == 204
-        for poll in WAYS:
-            run(cluster, THERE, "poll", "close", SHOW, poll)
         options = "--timeout", "5m", "--as-counted"  # the invalid votes could decide
-        cluster.results = {way: run(cluster, way, "poll", "result", SHOW, way, *options) for way in WAYS}
+        cluster.results = {}
+        for way in WAYS:  # one job begins in the grace period, and so follows its poll
+            run(cluster, THERE, "poll", "close", SHOW, way, "--grace", "15s" if way == THERE else "0")
+            cluster.results[way] = run(cluster, way, "poll", "result", SHOW, way, *options)
         yield cluster
 
 

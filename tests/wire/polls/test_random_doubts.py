@@ -182,9 +182,11 @@ def run_evening(studio, random):
     evening.read_stream(-300, 110)
     assert studio.poll("result").code == 3  # neither the stream nor the spools have delivered
     evening.read_stream(112, 170)
-    studio.ship()
     if random.random() < 0.5:
+        studio.ship()
         evening.erase()
+    else:
+        studio.copy()  # the table `events` is behind
     if random.random() < 0.3:
         studio.hbase.down = True
         assert studio.poll("result").code

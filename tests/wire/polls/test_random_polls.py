@@ -19,7 +19,7 @@ from primetime.data.storage.spool.directory import Spool
 from primetime.shows.ledger.reconcile import Collectors, reconcile
 from primetime.shows.ledger.spool_survey import SurveyedSpool
 from primetime.shows.polls.clocks import Clocks
-from primetime.shows.polls.count import ballots
+from primetime.shows.polls.count import partitions
 from primetime.shows.polls.exports import notary
 from tests.support.polls import SPEC, Shipper, ballot, nonzero, recount
 from tests.support.python_client import viewer_token
@@ -101,7 +101,7 @@ def between_two_votes():
 
 @pytest.mark.parametrize("seed", [0, 1, 2, *(pytest.param(seed, marks=pytest.mark.release) for seed in range(3, 30))])
 def test_the_final_result_equals_an_independent_count(seed, operator, server, tmp_path, monkeypatch):
-    monkeypatch.setattr(ballots, "MAX_BUFFERED_RECEIPTS", 40)
+    monkeypatch.setattr(partitions, "MAX_BUFFERED_RECEIPTS", 40)
     with collector(tokens="marked") as first, collector(tokens="marked") as second:
         evening = Evening(Random(seed), [first, second], operator, server)
         evening.traffic("early")

@@ -2,6 +2,7 @@
 
 import fcntl
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -9,6 +10,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -112,6 +114,28 @@ def test_with_a_frozen_disk_requests_are_answered_at_the_deadline(tmp_path: Path
         last = event()
         wait_for(lambda: server.post([last]).status == 204, "the thawed disk to be used again")
         assert server.stored()[-1] == compact(last)
+
+
+def test_a_collector_reports_no_later_time_than_that_of_a_write_in_progress(tmp_path: Path) -> None:
+    def times_ms() -> tuple[int, int]:
+        headers = server.get("/live").headers
+        return int(headers["Primetime-Written"]), int(headers["Primetime-Time"])
+
+    def is_behind() -> bool:
+        written_ms, now_ms = times_ms()
+        return written_ms < now_ms - 300
+
+    with loop_disk(tmp_path / "image") as disk, collector(disk, segment_age_s=600) as server:
+        assert server.post([event()]).status == 204
+        with ThreadPoolExecutor(1) as pool, frozen(disk):
+            answer = pool.submit(server.post, [event()])
+            wait_for(is_behind, "the report of the write")
+            reported_ms, _ = times_ms()
+        assert answer.result().status == 204
+        headers = b"".join(path.read_bytes()[:4096] for path in server.spool.glob("*.open"))
+        assert reported_ms <= max(map(int, re.findall(rb"(?m)^P1 \d+ \d+ \d+ (\d+) ", headers)))
+        written_ms, now_ms = times_ms()
+        assert written_ms == now_ms
 
 
 def test_waiting_requests_are_limited_while_the_disk_is_stuck(tmp_path: Path) -> None:

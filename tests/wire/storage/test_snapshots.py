@@ -92,7 +92,7 @@ def test_a_compaction_frees_the_space_of_deleted_rows_and_keeps_the_others(real_
         assert sum(real_hbase.files("events").values()) > 400_000
         seconds, steps = iter(("0", "600")), []  # the first step ends after one region of each server
         count = compaction.compact(lambda _, *done: program(next(seconds), *done), lambda: steps.append(1), print)
-        assert (count, len(steps)) == (len(deleted) + 1, 2)
+        assert (count, len(steps)) == (len(deleted) + 2, 2)
         wait_for(lambda: sum(real_hbase.files("events").values()) < 180_000, "the removal of the old files")
         assert client.get("events", b"kept")
         client.delete_rows("events", [b"kept"])

@@ -200,16 +200,6 @@ def test_a_flush_writes_a_file_for_each_region(real_hbase, hbase):
     assert [cell[0] for cell in hbase.scan("events", b"", b"")] == [b"a", b"z"]
 
 
-def test_a_suggested_flush_reaches_each_region_although_the_client_closes(real_hbase, hbase):
-    rows = [bytes([letter]) for letter in b"abcdefgh"]
-    admin.drop_table(*real_hbase.gateway, "events")
-    admin.create_table(*real_hbase.gateway, "events", rows[1:])
-    hbase.put("events", {row: [(b"name", b"value", 1)] for row in rows})
-    hbase.suggest_flush("events")
-    hbase.close()
-    assert wait_for(lambda: len(real_hbase.files("events")) == len(rows), 30)  # HBase's own comes after a minute
-
-
 @pytest.mark.release
 def test_a_compaction_does_not_join_the_latest_events_with_the_whole_evening(real_hbase, hbase):
     admin.drop_table(*real_hbase.gateway, "events")

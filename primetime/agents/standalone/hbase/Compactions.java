@@ -19,7 +19,7 @@ import org.apache.hadoop.hbase.client.ConnectionFactory;
  * at a time: a request for the whole table would wait in its queue, and could start during the next show.
  */
 public class Compactions {
-  static final List<String> TABLES = List.of("events", "deadletters");
+  static final List<String> TABLES = List.of("events", "deadletters", "arrivals");
 
   public static void main(String[] args) {
     Configuration configuration = HBaseConfiguration.create();
@@ -27,7 +27,9 @@ public class Compactions {
     try (Connection connection = ConnectionFactory.createConnection(configuration)) {
       List<HRegionLocation> left = new ArrayList<>();
       for (String table : TABLES) {
-        left.addAll(connection.getRegionLocator(TableName.valueOf(table)).getAllRegionLocations());
+        if (!table.equals("arrivals") || connection.getAdmin().tableExists(TableName.valueOf(table))) {
+          left.addAll(connection.getRegionLocator(TableName.valueOf(table)).getAllRegionLocations());
+        }
       }
       left.removeIf(each -> List.of(args).contains(each.getRegion().getEncodedName()));
       long endMs = System.currentTimeMillis() + Long.parseLong(args[0]) * 1000;

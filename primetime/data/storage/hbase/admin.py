@@ -23,6 +23,7 @@ COMPRESSED = {
     # files, so a count would read the whole evening. Above it, only files of similar sizes are joined.
     b"hbase.hstore.compaction.min.size": b"%d" % (256 * 1024),
 }
+EXPIRING = {"arrivals": 3 * 3600}  # table → the seconds after which HBase drops a cell
 FOREVER_S = 2**31 - 1
 POLL_S = 0.3  # each poll scans hbase:meta, which delays the table
 
@@ -39,6 +40,8 @@ def create_table(host: str, port: int, name: str, splits: Sequence[bytes], *, ma
         raise ValueError(f"{name}: split keys must be distinct and not empty: {splits!r}")
     versions = ALL_VERSIONS if name == VERSIONED else 1
     attributes = COMPRESSED if name == VERSIONED and may_compress else None
+    if name in EXPIRING:
+        attributes = {b"TTL": b"%d" % EXPIRING[name]}
     family = api.Family(FAMILY, attributes, blockSize=BLOCK_BYTES, maxVersions=versions)
     table = api.Table(_table_name(name), [family])
     with _gateway(host, port) as gateway, ThreadPoolExecutor(max_workers=1) as pool, _gateway(host, port) as creating:
@@ -90,7 +93,8 @@ def risks_of_loss(host: str, port: int, name: str) -> list[str]:
     with _gateway(host, port) as gateway:
         table = gateway.call("getTableDescriptor", table=_table_name(name))
     ttls_s = [int(family.attributes.get(b"TTL", FOREVER_S)) for family in table.columns if family.name == FAMILY]
-    risks = [f"{name} has a time to live (TTL) of {ttl_s} s" for ttl_s in ttls_s if ttl_s not in (FOREVER_S, -1)]
+    declared_s = (EXPIRING[name],) if name in EXPIRING else (FOREVER_S, -1)
+    risks = [f"{name} has a time to live (TTL) of {ttl_s} s" for ttl_s in ttls_s if ttl_s not in declared_s]
     durability = (table.attributes or {}).get(b"DURABILITY", b"USE_DEFAULT").decode().upper()
     if durability not in ("USE_DEFAULT", "FSYNC_WAL"):
         risks.append(f"{name} has the DURABILITY {durability}, which does not wait for the disk")

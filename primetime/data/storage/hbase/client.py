@@ -69,12 +69,6 @@ class Hbase:
         """Return a new client whose puts avoid the gateway, if this one knows the RegionServers' addresses."""
         return None
 
-    def suggest_flush(self, table: str) -> None:
-        """Ask HBase to write a table's cells from memory to files now. This neither awaits the files nor fails.
-
-        The gateway has no such call, so only a client that reaches the RegionServers asks.
-        """
-
     def put(self, table: str, rows: Mapping[bytes, list[Cell]]) -> None:
         """Store cells (qualifier, value, timestamp_ms), ideally 5,000 to 10,000 at once.
 

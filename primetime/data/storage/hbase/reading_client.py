@@ -97,12 +97,6 @@ class ReadingHbase(Hbase):
         except (OSError, ProtocolError, RemoteError) as error:
             raise HbaseUnavailable(f"{table} could not be flushed: {error}") from error
 
-    def suggest_flush(self, table: str) -> None:
-        """See Hbase.suggest_flush."""
-        if self._is_direct:
-            with suppress(OSError, HbaseUnavailable):
-                self._servers.start_flush(table)
-
     def close(self) -> None:
         self._close_count += 1
         self._servers.reset()

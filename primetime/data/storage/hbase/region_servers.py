@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from collections.abc import Mapping
+from contextlib import ExitStack, closing
 from types import MappingProxyType
 
-from primetime.core.waiting import stretch
 from primetime.data.storage.hbase.regions import Regions, Server
 from primetime.data.storage.hbase.rpc import ADMIN, CLIENT, CONNECT_S, Connection
 from primetime.data.storage.hbase.scan_request import region_field
 from primetime.data.storage.hbase.thrift_gateway import Gateway
 
 NO_ADDRESSES: Mapping[str, str] = MappingProxyType({})
-FLUSH_START_S = 0.5
 
 
 class RegionServers:
@@ -60,25 +57,6 @@ class RegionServers:
 
     def flush(self, table: str) -> None:
         """Write the cells of a table's open regions to files, all at once. Raises the errors of a Connection."""
-        with self._flushing(table) as connections:
-            for connection in connections:
-                connection.receive()
-
-    def start_flush(self, table: str) -> None:
-        """Like `flush`, but wait only until the calls have started, and at most FLUSH_START_S.
-
-        A server drops a call whose connection closes before that. So a quick call follows each, and gets a response.
-        """
-        until = time.monotonic() + stretch(FLUSH_START_S)
-        with self._flushing(table) as connections:
-            for connection in connections:
-                connection.send("GetServerInfo", b"", [])
-            for connection in connections:
-                connection.has_data(within_s=max(0, until - time.monotonic()))
-
-    @contextmanager
-    def _flushing(self, table: str) -> Iterator[list[Connection]]:
-        """Yield a connection for each open region, on which the call to flush it was sent."""
         with ExitStack() as opened:
             connections = []
             for _, region in self.regions(table).between(b"", b""):
@@ -86,7 +64,8 @@ class RegionServers:
                     connection = opened.enter_context(closing(self._open(region.server, ADMIN)))
                     connection.send("FlushRegion", region_field(region.name), [])
                     connections.append(connection)
-            yield connections
+            for connection in connections:
+                connection.receive()
 
     def _open(self, server: Server, service: bytes) -> Connection:
         host = self._addresses.get(server.host, server.host)

@@ -91,13 +91,12 @@ class Connection:
 
     def is_idle(self) -> bool:
         """Return whether no response is pending, and the server has neither closed the connection nor sent data."""
-        return self._received == self._call and not self.has_data(within_s=0)
+        return self._received == self._call and not self._has_data()
 
-    def has_data(self, within_s: float) -> bool:
-        """Return whether the server has sent data or closed the connection, or does so within this time."""
+    def _has_data(self) -> bool:
         poll = select.poll()
         poll.register(self._sock, select.POLLIN)
-        return bool(poll.poll(within_s * 1000))
+        return bool(poll.poll(0))
 
     def close(self) -> None:
         with suppress(OSError):

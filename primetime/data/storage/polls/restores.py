@@ -9,6 +9,7 @@ from threading import Event, Thread
 
 from primetime.data.storage.hbase import Hbase, HbaseUnavailable
 from primetime.data.storage.polls import in_hbase
+from primetime.data.storage.tables import arrivals
 
 RUNNING = "running-"  # begins the state of a restore that has not ended
 HEARTBEAT_S = 5.0
@@ -16,7 +17,7 @@ HEARTBEAT_S = 5.0
 
 @contextmanager
 def marked(hbase: Hbase) -> Iterator[None]:
-    """Around a restore: polls have no live counts during the block, and are counted again after it.
+    """Around a restore: polls have no live counts during the block, and are counted again after it, from `events`.
 
     If the process is killed, the state stops changing, which ends the wait too.
     """
@@ -45,3 +46,4 @@ def marked(hbase: Hbase) -> Iterator[None]:
             heart.join()
             with suppress(HbaseUnavailable):  # the last heartbeat then expires
                 write("")
+                arrivals.clear(client)

@@ -190,6 +190,13 @@ def events_read(hbase: Hbase, show: str) -> dict[bytes, int]:
     return {row: count for row, count in counts.items() if is_counted(row)}
 
 
+def written_since(hbase: Hbase, show: str, since_ms: int) -> set[SegmentId]:
+    """Return the keys of the rows that may have events of a show that were received from this time on."""
+    name = b"read:" + show.encode()
+    cells = hbase.scan(TABLE, b"", b"", prefix=name)
+    return {SegmentId.parse(row.decode()) for row, cell, _, at_ms in cells if cell == name and at_ms >= since_ms}
+
+
 def without_covered(rows: Mapping[SegmentId, Row]) -> dict[SegmentId, Row]:
     """Leave out the remains of an unfinished merge."""
     sources = {segment.source for segment in rows}

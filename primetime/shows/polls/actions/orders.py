@@ -21,11 +21,12 @@ from primetime.data.storage.polls import in_hbase
 from primetime.data.storage.polls.records import CLOSED, OPENED, Poll, parse_polls
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.model import Inventory
-from primetime.shows.polls import cluster_stores, doubts, lifecycle, questions, times
+from primetime.shows.polls import clocks, cluster_stores, doubts, lifecycle, questions, times
 from primetime.shows.polls.actions import live_count_update
 from primetime.shows.polls.actions.poll_results import ResultRequest
-from primetime.shows.polls.actions.poll_target import PollTarget, ask_collectors, read_clocks
+from primetime.shows.polls.actions.poll_target import PollTarget, read_clocks
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
+from primetime.shows.polls.count import count_jobs
 from primetime.shows.polls.exports.table import VoteTable
 from primetime.shows.polls.lifecycle import Order
 from primetime.shows.polls.questions import DROP_VOTES, KEEP_VOTES, NEVER_OPENED, OFF_AIR, Question
@@ -271,7 +272,7 @@ class PollControl:
         asked = None
         with changing(self._topology, f"poll {action}"):
             for timeout_s in (SHORT_TIMEOUT_S, LONG_TIMEOUT_S):
-                collectors = ask_collectors(target.inventory)
+                collectors = clocks.ask_collectors(target.inventory)
                 try:
                     with cluster_stores.loaded(target.inventory, target.show, timeout_s) as stores:
                         if not order:
@@ -359,6 +360,7 @@ class PollControl:
             if HBASE in stores.failures:
                 raise NoStore(f"HBase does not answer ({stores.failures[HBASE]})", hint="start it")
             poll = target.selected_round(stores)
+            count_jobs.await_events(target.inventory, stores, poll)
             yield VoteTable(stores.hbase, poll, stores.open_polls(poll), exact=exact)
 
     def export(self, standing: Standing, output: Path) -> Path:

@@ -16,9 +16,9 @@ from primetime.data.storage.polls.records import Poll
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.model import Inventory
 from primetime.shows.polls import clocks, cluster_stores, count_notes, lifecycle, results
-from primetime.shows.polls.actions.poll_target import PollTarget, ask_collectors, read_clocks
+from primetime.shows.polls.actions.poll_target import PollTarget, read_clocks
 from primetime.shows.polls.cluster_stores import LONG_TIMEOUT_S, SHORT_TIMEOUT_S
-from primetime.shows.polls.count.count_jobs import Readings, count_finally, count_so_far
+from primetime.shows.polls.count.count_jobs import Readings, count_finally, count_so_far, takes_votes, watching_hosts
 from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import HBASE, NoStore, Stores
 
@@ -64,7 +64,7 @@ class ResultRequest:
         is over. The spools are read before HBase is counted, because a vote only moves from a spool to HBase.
         """
         target = self.target
-        collectors = ask_collectors(target.inventory)
+        collectors = clocks.ask_collectors(target.inventory)
         with cluster_stores.loaded(target.inventory, target.show, LONG_TIMEOUT_S) as stores:
             poll = lifecycle.settle(stores, target.selected_round(stores))
             if not poll.result:
@@ -102,7 +102,10 @@ class ResultRequest:
         return standing
 
     def _finalize(self, stores: Stores, poll: Poll, now: clocks.Clocks) -> tuple[Verdict, Standing | None]:
-        """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not."""
+        """Count the poll and record its result, if it is due and shipped. Otherwise the verdict says why not.
+
+        If there is time, the count begins while votes still arrive.
+        """
         reason = results.why_not_due(stores, poll, now.now_ms(), self.target.zone)
         is_preview = False
         if self.follows_note:
@@ -112,21 +115,26 @@ class ResultRequest:
             is_preview = now.now_ms() < note.final_from_ms
             if is_preview and note.state == count_notes.PREVIEWED:
                 reason = results.PREVIEW
-        if not reason:
-            verdict, held, readings = count_finally(
-                self.target.inventory,
-                poll,
-                Readings.take(stores),
-                self.as_counted,
-                is_preview,
-                now=now,
-                wait_s=self.until - time.monotonic(),
-                progress=self.progress,
-            )
+        wait_s = self.until - time.monotonic()
+        can_follow = wait_s > 0 and not self.follows_note and takes_votes(stores, poll, now.now_ms())
+        if can_follow:
+            self.progress(f"waiting: {reason}")
+        if can_follow or not reason:
+            with watching_hosts(self.target.find_hosts_again):
+                verdict, held, readings = count_finally(
+                    self.target.inventory,
+                    poll,
+                    Readings.take(stores),
+                    self.as_counted,
+                    is_preview,
+                    now=now,
+                    wait_s=wait_s,
+                    progress=self.progress,
+                )
             stores.copies, stores.failures = readings
             if verdict is not None:
                 return verdict, held
-        return Verdict.not_proved(reason or results.why_not_due(stores, poll, now.now_ms())), None
+        return Verdict.not_proved(results.why_not_due(stores, poll, now.now_ms(), self.target.zone) or reason), None
 
 
 def _copy_to_warehouse(inventory: Inventory, stores: Stores) -> None:

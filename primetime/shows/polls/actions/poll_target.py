@@ -74,8 +74,9 @@ class PollTarget:
         """The poll as it is declared today."""
         return self._given_spec or find_newer_spec(self.topology, self.name) or spec_of(self.topology, self.name)
 
-    def find_hosts_again(self) -> None:
+    def find_hosts_again(self) -> Inventory:
         self.inventory = self._current_inventory()
+        return self.inventory
 
     def selected_round(self, stores: Stores) -> Poll:
         latest = self.latest_round(stores)
@@ -106,12 +107,6 @@ class PollTarget:
         number = ("--round", str(self.round)) if self.round and "--again" not in options else ()
         show = series.argument_for(self.topology, self.show)
         return self.topology.command("poll", action, show, self.name, *number, *options)
-
-
-def ask_collectors(inventory: Inventory) -> clocks.CollectorClocks:
-    nodes = [node for node in inventory.topology.in_group("collector") if node.name not in inventory.down]
-    addresses = {node.name: inventory.endpoints_on([node], "collector", "http")[0] for node in nodes}
-    return clocks.CollectorClocks(addresses)
 
 
 def read_clocks(collectors: clocks.CollectorClocks, stores: Stores) -> clocks.Clocks:

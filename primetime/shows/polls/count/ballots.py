@@ -1,17 +1,18 @@
-"""Reads a poll's votes from HBase, and groups them by voter on disk, since they may not fit in memory."""
+"""Reads a poll's votes from HBase, and groups them by voter."""
 
 from __future__ import annotations
 
 import math
-import os
+import re
 import time
+import weakref
 from array import array
 from collections.abc import Callable, Collection, Generator, Iterator, Sequence, Set
 from contextlib import closing, suppress
 from itertools import compress, groupby
 from operator import eq, itemgetter, not_
 from tempfile import TemporaryFile
-from typing import IO, Annotated, Any, NamedTuple
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -24,6 +25,7 @@ from primetime.data.storage.classify import (
     MAX_USER,
     Data,
     Rejected,
+    are_utf8,
     kind,
     poll_and_choice,
     select,
@@ -36,11 +38,12 @@ from primetime.data.storage.hbase.encoding import NO_HINT, Hint, Period, text_pa
 from primetime.data.storage.hbase.key_values import KeyValues
 from primetime.data.storage.polls.records import Poll
 from primetime.data.storage.polls.tally import EARLY, INVALID, MALFORMED, MISNAMED, STRAY
+from primetime.data.storage.tables.arrivals import Arrival
 from primetime.data.storage.tables.slices import ORDER, SMALL_SCANS, read_slices
-from primetime.shows.polls.count import lookalikes
-from primetime.shows.polls.count.usual_votes import PARTITIONS, UsualVotes
+from primetime.shows.polls.count import arrived_events, lookalikes
+from primetime.shows.polls.count.partitions import Partitions
+from primetime.shows.polls.count.usual_votes import PARTITIONS, UNVERIFIED_MASK, Events, UsualVotes
 
-MAX_BUFFERED_RECEIPTS = 200_000  # receipts in memory before they go to disk
 CHUNK_EVENTS = 250  # parsed together: more do not fit in the CPU cache
 
 
@@ -67,6 +70,7 @@ _Page = tuple[str, int, KeyValues]  # show, salt, cells
 
 NO_USER = "\0"  # begins the voter of a vote without a user
 
+_DATE_SUFFIX = re.compile(r"-[12]\d{7}$")
 _LOOKALIKES = Hint(lookalikes.PATTERN)
 _decode_event = msgspec.json.Decoder(_Event).decode
 _decode_receipts = msgspec.msgpack.Decoder(list[Receipt]).decode
@@ -129,24 +133,65 @@ class Scan:
         self.usual = UsualVotes(poll)
         self._only_votes = only_votes
         self._last_digests: dict[int, array[int]] = {}  # one for each salt
-        self._receipts = _Partitions()
-        self._faulty = _Partitions()
-
-    def parts(self, hbase: Hbase, periods: Sequence[Period], other_shows: Sequence[str] = ()) -> Iterator[Part]:
-        """The votes of some voters at a time. Votes for one of the `other_shows` are faulty."""
-        scans = [(self._poll.show, *part) for period in periods for part in self._with_hints(period)]
-        scans += [(show, self._window[:2], _LOOKALIKES) for show in other_shows]
+        self._receipts = Partitions()
+        self._faulty = Partitions()
         keep_freed_memory()
         home().mkdir(parents=True, exist_ok=True)
-        with TemporaryFile(dir=home()) as file, closing(self._read_pages(hbase, scans)) as pages:
-            for page in pages:
-                self._add_page(*page)
-                self._receipts.spill(file)
-                self._faulty.spill(file)
-            file.flush()
-            for receipts, faulty in zip(self._receipts.read(file), self._faulty.read(file), strict=True):
-                if receipts[0] or faulty[0]:
-                    yield self._part(*receipts, _without_repeats(_decode_faulty(_as_array(*faulty))))
+        self._file = TemporaryFile(dir=home())  # noqa: SIM115 - it lives as long as the scan
+        weakref.finalize(self, self._file.close)
+
+    def parts(self, hbase: Hbase, periods: Sequence[Period], other_shows: Sequence[str] = ()) -> Iterator[Part]:
+        """Read `events`, and yield the votes of some voters at a time. Those for the `other_shows` are faulty."""
+        scans = [(self._poll.show, *part) for period in periods for part in self._with_hints(period)]
+        scans += [(show, self._window[:2], _LOOKALIKES) for show in other_shows]
+        if scans:
+            with closing(self._read_pages(hbase, scans)) as pages:
+                for page in pages:
+                    self._add_page(*page)
+                    self._spill()
+        yield from self.parts_again()
+
+    def parts_again(self) -> Iterator[Part]:
+        """The votes that were read so far."""
+        self._file.flush()
+        for receipts, faulty in zip(self._receipts.read(self._file), self._faulty.read(self._file), strict=True):
+            if receipts[0] or faulty[0]:
+                yield self._part(*receipts, _without_repeats(_decode_faulty(_as_array(*faulty))))
+
+    def move_closing(self, poll: Poll) -> None:
+        """Go on with another closing. All events so far must be from before both."""
+        self._poll = poll
+        self._window = poll.window
+        self.usual.set_times(self._window)
+
+    def add_arrivals(self, records: Sequence[Arrival]) -> None:
+        events = arrived_events.join_records([record for record in records if self._may_concern_poll(record)])
+        if not events.lines:
+            return
+        are_left = self._take_usual(events) if are_utf8([events.lines]) else bytearray(b"\1") * len(events.digests)
+        self.identities += loops.difference(events.digests, (0, UNVERIFIED_MASK))
+        for show, cells in arrived_events.group_by_show(events, are_left):
+            lines, digests, times_ms = zip(*cells, strict=True)
+            if show == self._poll.show:
+                self.identities += b"".join(digests)
+            if series_of(show) == series_of(self._poll.show):
+                self._add_cells(show, lines, digests, times_ms)
+        self._spill()
+
+    def _may_concern_poll(self, record: Arrival) -> bool:
+        """By the rule of `_with_hints`."""
+        if self._window.includes(record.received_ms):
+            return record.events > 0
+        return self._poll.name.encode(errors="replace") in record.lines or b"\\" in record.lines
+
+    def _take_usual(self, events: Events) -> bytearray:
+        taken, are_left = self.usual.take(events, self._receipts.blocks, self._receipts.counts)
+        self._receipts.in_blocks += taken
+        return are_left
+
+    def _spill(self) -> None:
+        self._receipts.spill(self._file)
+        self._faulty.spill(self._file)
 
     def _part(self, size: int, encoded: bytes, faulty: list[FaultyVote]) -> Part:
         """A vote of an earlier round that has also arrived there is known by that receipt."""
@@ -190,16 +235,21 @@ class Scan:
 
     def _add_page(self, show: str, salt: int, page: KeyValues) -> None:
         if show == self._poll.show:
-            self._add_identities(salt, array("Q", page.digests_and_times()[0]))
-            self._receipts.in_blocks += self.usual.take(page, self._receipts.blocks, self._receipts.counts)
+            stored, times_ms = page.digests_and_times()
+            digests = array("Q", stored)
+            self._add_identities(salt, digests)
+            are_left = self._take_usual(Events(page.lines(), digests, times_ms))
+            page.starts = array("Q", compress(page.starts, are_left) if 1 in are_left else ())
         for first in range(0, len(page), CHUNK_EVENTS):
-            lines, digests, times_ms = page.columns(slice(first, first + CHUNK_EVENTS))
-            votes = self._select_votes(show, (lines, _decode(lines), digests, times_ms))
-            if show != self._poll.show:
-                for cell in zip(*votes, strict=True):
-                    self._check_vote(show, cell)
-            else:
-                self._add_votes(*votes)
+            self._add_cells(show, *page.columns(slice(first, first + CHUNK_EVENTS)))
+
+    def _add_cells(self, show: str, lines: Sequence[bytes], digests: Sequence[bytes], times_ms: Sequence[int]) -> None:
+        votes = self._select_votes(show, (lines, _decode(lines), digests, times_ms))
+        if show == self._poll.show:
+            self._add_votes(*votes)
+        else:
+            for cell in zip(*votes, strict=True):
+                self._check_vote(show, cell)
 
     def _add_identities(self, salt: int, digests: array[int]) -> None:
         """The versions of a cell follow each other, also from one page to the next."""
@@ -292,33 +342,8 @@ class Scan:
         buffer.append(_encode((user, place, event.pos_ms, event.id, choice, digest, fault, at_ms)))
 
 
-class _Partitions:
-    """Items in MessagePack, which are encoded at once, while they are in the CPU cache."""
-
-    def __init__(self) -> None:
-        self.buffers: list[list[bytes]] = [[] for _ in range(PARTITIONS)]
-        self.blocks, self.in_blocks = [bytearray() for _ in range(PARTITIONS)], 0  # joined items, and their number
-        self.counts = loops.zeros(PARTITIONS)  # of the items in blocks and in the file
-        self._extents: list[list[tuple[int, int]]] = [[] for _ in range(PARTITIONS)]  # (size, offset) in the file
-
-    def spill(self, file: IO[bytes]) -> None:
-        """Move the buffers to the file if they are full."""
-        if self.in_blocks + sum(map(len, self.buffers)) >= MAX_BUFFERED_RECEIPTS:
-            offset, self.in_blocks = file.tell(), 0
-            for partition, (block, buffer) in enumerate(zip(self.blocks, self.buffers, strict=True)):
-                if block or buffer:
-                    size = file.write(b"".join([block, *buffer]))
-                    self._extents[partition].append((size, offset))
-                    self.counts[partition] += len(buffer)
-                    offset += size
-                    block.clear()
-                    buffer.clear()
-
-    def read(self, file: IO[bytes]) -> Iterator[tuple[int, bytes]]:
-        """The number and the bytes of each partition's items."""
-        for block, buffer, extents, count in zip(self.blocks, self.buffers, self._extents, self.counts, strict=True):
-            on_disk = [os.pread(file.fileno(), *extent) for extent in extents]
-            yield count + len(buffer), b"".join([*on_disk, block, *buffer])
+def series_of(show: str) -> str:
+    return _DATE_SUFFIX.sub("", show)
 
 
 def _as_array(size: int, items: bytes) -> bytes:

@@ -7,9 +7,10 @@ nor for the repair of damage that is known to be older than the opening.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
+from typing import NamedTuple
 
 from primetime.core.event import DIGEST_LENGTH
 from primetime.core.plurals import plural
@@ -24,26 +25,40 @@ from primetime.data.storage.tables.segment_polls import Summary
 from primetime.shows.ledger.segment_status import GONE_FROM_HBASE, UNCERTAIN_LOSS
 from primetime.shows.ledger.shipped import ShippingCheck
 from primetime.shows.ledger.stored_events import Digests, StoredEvents
-from primetime.shows.polls.count.ballots import IsOpen
+from primetime.shows.polls.count.ballots import IsOpen, Scan
 from primetime.shows.polls.count.counting import ALL_TIME, Count
 
 MAX_PERIODS = 3  # each takes 64 scans
 
 
+class Arrived(NamedTuple):
+    """The votes that a `scan` has from the table `arrivals`. They include all of these `segments` of the spools.
+
+    `summaries` are those of the show's other finished segments, or None if the ledger has no event of the show.
+    """
+
+    scan: Scan
+    segments: Container[SegmentId]
+    summaries: dict[str, Summary] | None
+
+
 def count_and_compare(
-    hbase: Hbase, poll: Poll, shipped: ShippingCheck, is_open: IsOpen | None = None
+    hbase: Hbase, poll: Poll, shipped: ShippingCheck, is_open: IsOpen | None = None, arrived: Arrived | None = None
 ) -> tuple[Count, Verdict]:
-    """Count a closed poll whose spools are shipped. The verdict adds the table `events` to that of `shipped`."""
+    """Count a closed poll whose spools are shipped, or have `arrived`. The verdict adds `events` to `shipped`'s."""
     stored = StoredEvents(hbase, shipped.accounts, shipped.totals)
-    summaries = read_summaries(hbase, poll, {account.segment: account.row for account in shipped.accounts})
+    rows = {account.segment: account.row for account in shipped.accounts}
+    scan = arrived.scan if arrived else None
+    summaries = arrived.summaries if arrived else read_summaries(hbase, poll, rows)
     if poll.show not in stored.erased.shows and summaries is not None:
         own = {origin: summary for origin, summary in summaries.items() if summary.may_have(poll.name)}
-        periods = _periods_to_scan(poll, own.values(), _open_segment_starts(poll.show, shipped))
-        count = Count(hbase, poll, periods, is_open)
-        losses, unknowns, may_lack_votes = _compare_segments(hbase, poll, own, count, shipped)
+        open_starts = _open_segment_starts(poll.show, shipped, arrived.segments if arrived else ())
+        in_time = _uncopied_times(poll, summaries.values()) if arrived else [poll.window[:2]]
+        count = Count(hbase, poll, _periods_to_scan(in_time, own.values(), open_starts), is_open, scan=scan)
+        losses, unknowns, may_lack_votes = _compare_segments(hbase, poll, own, count, open_starts)
     else:
         listed = stored.read_listed(poll.show)  # first: an event is stored before it is listed
-        count = Count(hbase, poll, ALL_TIME, is_open)
+        count = Count(hbase, poll, ALL_TIME, is_open, scan=scan)
         comparison = stored.compare_with(poll.show, listed, Digests(count.identities))
         stored.remember(comparison)
         problems = [comparison.problem] if comparison.problem else []
@@ -81,11 +96,13 @@ def periods_with_votes(hbase: Hbase, poll: Poll) -> Sequence[Period]:
         if row.state == OPEN and row.stored_by_show.get(poll.show)
     ]
     own = [summary for summary in summaries.values() if summary.may_have(poll.name)]
-    return _periods_to_scan(poll, own, starts)
+    return _periods_to_scan([poll.window[:2]], own, starts)
 
 
-def read_summaries(hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row]) -> dict[str, Summary] | None:
-    """The show's summaries, except those of merged rows that do not name the poll.
+def read_summaries(
+    hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row], wanted: Container[SegmentId] = ()
+) -> dict[str, Summary] | None:
+    """The show's summaries, except those of merged rows that neither name the poll nor are `wanted`.
 
     None if a finished segment lacks its summary. Version 0.4.0 wrote none, and backups have none.
     """
@@ -93,7 +110,8 @@ def read_summaries(hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row]) -> d
     if not of_show:
         return None  # no shipper has stored its events, if it has any
     name = segment_polls.name_hash(poll.name)
-    unrelated = {key: row for key, row in of_show.items() if is_merged(key) and name not in row.notes.get(POLLS, name)}
+    optional = {key: row for key, row in of_show.items() if is_merged(key) and key not in wanted}
+    unrelated = {key: row for key, row in optional.items() if name not in row.notes.get(POLLS, name)}
     summaries = segment_polls.read(hbase, poll.show, without=ledger.merged_ranges(unrelated))
     merged = 0
     for segment, row in of_show.items():
@@ -108,9 +126,17 @@ def read_summaries(hbase: Hbase, poll: Poll, rows: Mapping[SegmentId, Row]) -> d
     return summaries if sum(summary.stored for summary in covered) >= merged else None
 
 
-def _periods_to_scan(poll: Poll, summaries: Iterable[Summary], open_starts: Iterable[int]) -> list[Period]:
-    """The poll's window, and the times of all segments that may have its early or late votes."""
-    wanted = [poll.window[:2], *((summary.first_ms, summary.last_ms + 1) for summary in summaries)]
+def _uncopied_times(poll: Poll, summaries: Iterable[Summary]) -> list[Period]:
+    """The parts of the window in which these segments were written. Any of them may have faulty votes."""
+    opened_ms, closed_ms = poll.window[:2]
+    return [(max(opened_ms, summary.first_ms), min(closed_ms, summary.last_ms + 1)) for summary in summaries]
+
+
+def _periods_to_scan(
+    in_time: Iterable[Period], summaries: Iterable[Summary], open_starts: Iterable[int]
+) -> list[Period]:
+    """The times `in_time`, and those of all segments that may have the poll's early or late votes."""
+    wanted = [*in_time, *((summary.first_ms, summary.last_ms + 1) for summary in summaries)]
     wanted += [(first_ms, NEVER_MS) for first_ms in open_starts]
     periods: list[Period] = []
     for start, end in sorted(period for period in wanted if period[0] < period[1]):
@@ -125,11 +151,11 @@ def _periods_to_scan(poll: Poll, summaries: Iterable[Summary], open_starts: Iter
     return periods
 
 
-def _open_segment_starts(show: str, shipped: ShippingCheck) -> list[int]:
-    """The first time of receipt in each unfinished segment that has stored events of the show."""
+def _open_segment_starts(show: str, shipped: ShippingCheck, copied: Container[SegmentId]) -> list[int]:
+    """The first time of receipt in each unfinished segment that has stored events of the show, unless `copied`."""
     starts_ms = []
     for account in shipped.accounts:
-        if account.row.state != OPEN or not account.row.stored_by_show.get(show):
+        if account.row.state != OPEN or not account.row.stored_by_show.get(show) or account.segment in copied:
             continue
         file = shipped.files.get(str(account.segment))
         if file and file.seconds:
@@ -139,7 +165,7 @@ def _open_segment_starts(show: str, shipped: ShippingCheck) -> list[int]:
 
 
 def _compare_segments(
-    hbase: Hbase, poll: Poll, summaries: dict[str, Summary], count: Count, shipped: ShippingCheck
+    hbase: Hbase, poll: Poll, summaries: dict[str, Summary], count: Count, open_starts: Sequence[int]
 ) -> tuple[list[str], list[str], bool]:
     """Return (losses, unknowns, whether events were written off) for the segments that overlap the window."""
     window = poll.window
@@ -149,12 +175,12 @@ def _compare_segments(
         if summary.first_ms < window.closed_ms and summary.last_ms >= window.opened_ms
     }
     listed = Digests(b"".join(digests.read_lists(hbase, poll.show, overlapping)))
-    absent = Digests(listed.without(Digests(count.identities)))
+    absent = Digests(listed.without(Digests(count.identities))) if listed else listed
     if missing := len(absent.without(Digests(digests.written_off(hbase, poll.show)))) // DIGEST_LENGTH:
         digests.write_notes(hbase, poll.show, {"compared": -1})  # so `ledger` compares this show too
         events = plural(missing, "event of the poll's time is", "events of the poll's time are")
         hint = "run `restore`, or without protect_data `snapshot restore`, or give them up with `ledger accept`"
         return [f"{GONE_FROM_HBASE}: {poll.show}: {events} no longer in HBase: {hint}"], [], True
-    if not count.identities and _open_segment_starts(poll.show, shipped):
+    if not count.identities and open_starts:
         return [], ["HBase returns no event of the open segments, which are compared when they are sealed"], True
     return [], [], len(absent) > 0

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from array import array
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -16,12 +15,11 @@ from primetime.data.storage.polls import erased_votes
 from primetime.data.storage.polls.records import NEVER_MS, Poll
 from primetime.data.storage.polls.tally import EARLY, INVALID, MALFORMED, MISNAMED, STRAY, FaultyVotes, Tally
 from primetime.data.storage.tables import ledger
-from primetime.shows.polls.count.ballots import FaultyVote, IsOpen, Part, Receipt, Sample, Scan
+from primetime.shows.polls.count.ballots import FaultyVote, IsOpen, Part, Receipt, Sample, Scan, series_of
 
 HEADER = "voter,recency,choice,received_ms,verified"
 PIECE_BYTES = 1024 * 1024  # HBase refuses cells above 10 MiB
 ALL_TIME = ((0, NEVER_MS),)
-_DATE_SUFFIX = re.compile(r"-[12]\d{7}$")
 
 # A distinct vote: the number of its voter, its recency, its best receipt, and why it does not count (empty if it does).
 Judged = tuple[int, int, Receipt, str]
@@ -103,6 +101,7 @@ class Count:
     """A poll's tally, read from HBase on creation. `pieces`: the compressed ballots.csv. Raises HbaseUnavailable.
 
     Without `is_open` it does not look for faulty votes. With `only_votes`, `identities` may lack other events.
+    A `scan` has some of the votes already, and gets those of the `periods` too.
     """
 
     def __init__(
@@ -113,8 +112,10 @@ class Count:
         is_open: IsOpen | None = None,
         *,
         only_votes: bool = False,
+        scan: Scan | None = None,
     ) -> None:
-        scan = Scan(poll, is_open, only_votes=only_votes)
+        scan = scan or Scan(poll, is_open, only_votes=only_votes)
+        self.parts = scan.parts_again
         judge = Judge(poll)
         faults = Counter[str]()
         places = poll.spec.votes_per_viewer
@@ -229,10 +230,10 @@ def other_broadcasts(hbase: Hbase, poll: Poll) -> list[str]:
     """The series' bare name and its other broadcasts, if they have got events since the poll was opened."""
     if not poll.opened_ms or poll.opened_ms >= poll.window.closed_ms:
         return []
-    series = _DATE_SUFFIX.sub("", poll.show)
+    series = series_of(poll.show)
     cells = hbase.scan(ledger.TABLE, b"", b"", prefix=f"stored:{series}".encode())
     shows = {name.decode().removeprefix("stored:") for _, name, _, written_ms in cells if written_ms >= poll.opened_ms}
-    return sorted(show for show in shows - {poll.show} if _DATE_SUFFIX.sub("", show) == series)
+    return sorted(show for show in shows - {poll.show} if series_of(show) == series)
 
 
 def csv_field(text: str) -> str:

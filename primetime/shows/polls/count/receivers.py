@@ -29,7 +29,10 @@ def find_digests(
         found = set(read_spool(node, periods))
     except PrimetimeError:
         return None
-    summaries = read_summaries(hbase, poll, ledger.stored_counts(hbase))
+    rows = ledger.stored_counts(hbase)
+    if not any(poll.show in row.stored_by_show for row in rows.values()):  # only the table `arrivals` has its votes
+        return found
+    summaries = read_summaries(hbase, poll, rows)
     if summaries is None:
         return None
     others = [spools for other, spools in shipped.spools.items() if other != node]

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import secrets
 from array import array
-from itertools import compress, pairwise
+from itertools import pairwise
+from typing import NamedTuple
 
 from primetime.core.event import digest
 from primetime.core.native import loops
-from primetime.data.storage.hbase.key_values import KeyValues
-from primetime.data.storage.polls.records import Poll
+from primetime.data.storage.polls.records import Poll, Window
 from primetime.data.storage.polls.tally import Tally
 
 PARTITIONS = 1024  # with a million votes, one fits in the CPU cache
+UNVERIFIED_MASK = (1 << 64) - 1
 _KEY_MASK = (1 << 30) - 1  # Python compares integers of 30 bits fastest
 # These sizes are those of votes.c.
 _NAME_BYTES = 65
@@ -22,18 +23,35 @@ _ROW_BYTES = 200
 _UNCOUNTED = ("invalid", "early", "late", "unverified", "replaced")  # likewise
 
 
+class Events(NamedTuple):
+    """Events with a newline each, their digests as `events` has them, and their times of receipt.
+
+    With `are_masks`, `digests` has 0 for a verified event and UNVERIFIED_MASK for another, until a usual vote is taken.
+    """
+
+    lines: bytes
+    digests: array[int]
+    times_ms: array[int]
+    are_masks: bool = False
+
+
 class UsualVotes:
     """A reader for one count of a poll, with its own random order of voters."""
 
     def __init__(self, poll: Poll) -> None:
-        self._salt, window = secrets.token_bytes(8), poll.window
-        self._choices = list(window.choices)
-        names = [name.encode(errors="surrogatepass") for name in (poll.name, *self._choices)]
-        self._is_compiled = bool(loops.library()) and all(len(name) < _NAME_BYTES and 0 not in name for name in names)
+        self._salt = secrets.token_bytes(8)
+        self._choices = list(poll.window.choices)
+        self._names = [name.encode(errors="surrogatepass") for name in (poll.name, *self._choices, poll.show)]
+        do_names_fit = all(len(name) < _NAME_BYTES and 0 not in name for name in self._names)
+        self._is_compiled = bool(loops.library()) and do_names_fit
+        self.set_times(poll.window)
+
+    def set_times(self, window: Window) -> None:
         times = max(0, window.opened_ms), max(0, window.closed_ms)
         rounds = window.first_round, window.previous_ms
-        numbers = array("Q", [*times, window.votes_per_viewer, len(window.choices), *rounds])
-        self._poll = b"".join([self._salt, numbers.tobytes(), *(name.ljust(_NAME_BYTES, b"\0") for name in names)])
+        numbers = array("Q", [*times, window.votes_per_viewer, len(self._choices), *rounds])
+        names = [name.ljust(_NAME_BYTES, b"\0") for name in self._names]
+        self._poll = b"".join([self._salt, numbers.tobytes(), *names])
 
     def voter_key(self, user: str) -> int:
         """The number that orders voters. Its remainder by PARTITIONS is their partition."""
@@ -41,25 +59,29 @@ class UsualVotes:
             return int.from_bytes(digest(self._salt + user.encode()), "little") & _KEY_MASK
         return hash((self._salt, user)) & _KEY_MASK
 
-    def take(self, page: KeyValues, blocks: list[bytearray], counts: array[int]) -> int:
-        """Move the usual votes from a page to their partitions, and return their number.
+    def take(self, events: Events, blocks: list[bytearray], counts: array[int]) -> tuple[int, bytearray]:
+        """Add the usual votes to their partitions.
 
-        Events that resemble no vote leave the page too.
+        Returns their number, and a 1 for each event that Python must read. Others resemble no vote.
         """
+        size = len(events.times_ms)
+        all_left = bytearray(b"\1") * size
         if not self._is_compiled:
-            return 0
-        lines, room, are_left = page.lines(), loops.zeros(_VOTE_WORDS * len(page)), bytearray(len(page))
-        ends, out = loops.zeros(PARTITIONS), bytearray(2 * len(lines))
-        given = lines, array("Q", [len(lines)]), *page.digests_and_times(), self._poll
-        taken = loops.call("read_votes", len(page), *given, room, are_left, counts, ends, out)
+            return 0, all_left
+        room = loops.zeros(_VOTE_WORDS * size)
+        are_left = bytearray(size)
+        ends = loops.zeros(PARTITIONS)
+        out = bytearray(2 * len(events.lines))
+        columns = events.lines, array("Q", [len(events.lines)]), events.digests, events.times_ms
+        are_masks = array("Q", [events.are_masks])
+        taken = loops.call("read_votes", size, *columns, are_masks, self._poll, room, are_left, counts, ends, out)
         if taken < 0:
-            return 0
-        page.starts = array("Q", compress(page.starts, are_left) if 1 in are_left else ())
+            return 0, all_left
         receipts = memoryview(out)
         for block, (start, end) in zip(blocks, pairwise([0, *ends]), strict=True):
             if start < end:
                 block += receipts[start:end]
-        return taken
+        return taken, are_left
 
     def count(
         self, size: int, receipts: bytes, voters: int, tally: Tally, unverified: dict[str, int], as_table: bool

@@ -20,8 +20,7 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.records import extensions
 from primetime.shows.flow import vote_flow
 from primetime.shows.polls import cluster_stores, count_notes
-from primetime.shows.polls.actions.poll_target import ask_collectors
-from primetime.shows.polls.clocks import Clocks
+from primetime.shows.polls.clocks import Clocks, ask_collectors
 from primetime.shows.polls.count_notes import CountNote
 from primetime.shows.polls.stores import REDIS, Stores
 from primetime.shows.stage import rate_window

@@ -16,6 +16,8 @@ local LAST_LINE_ROOM = 64 -- for the trailer: "E1" and its three numbers
 local FIRST_TRY, LAST_TRY = 4, 64 -- commits between probes for larger groups; doubles while probes fail
 
 local wake = assert(semaphore.new())
+local writing = ngx.shared.writing -- a worker's process id → the time of the record that it is writing
+local pid
 local current -- the open segment: { fd, path, number, place, bytes, records, events, opened, marks, damaged }
 local busy_since -- start of the commit in progress
 local began = 0 -- start of the last commit, by the exact clock
@@ -50,14 +52,21 @@ local function is_old()
     return current and (clock.now() - current.opened >= config.segment_age_s or current.place ~= keeper.place)
 end
 
+-- Returns the time of the next record. It is read after the write is announced, so that written_ms() cannot miss it.
+local function stamp()
+    writing:set(pid, clock.wall_ms(), config.deadline_s + 1) -- it expires if this worker is killed
+    ngx.update_time()
+    return clock.wall_ms()
+end
+
 local function append(segment, group)
     local sequence, last = segment.records + 1, group.unverified
     if not last then
         return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes,
-                         group.count, clock.wall_ms(), false, false, false, segment.path)
+                         group.count, stamp(), false, false, false, segment.path)
     end
     return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes - last.bytes,
-                     group.count, clock.wall_ms(), last.address, last.bytes, segment.marks and last.count, segment.path)
+                     group.count, stamp(), last.address, last.bytes, segment.marks and last.count, segment.path)
 end
 
 local function write(group)
@@ -119,6 +128,7 @@ local function commit(group)
         keeper.report(problem)
     end
     busy_since = nil
+    writing:delete(pid)
     if ran and stored then
         counters.committed(group, clock.exact() - began)
     else
@@ -146,6 +156,15 @@ function M.not_ready()
     return M.refusal() or (starting and "the collector is starting") or nil
 end
 
+-- Returns a time such that the spool has each record from before it that any worker has acknowledged, or still will.
+function M.written_ms()
+    local oldest_ms = clock.wall_ms()
+    for _, worker in ipairs(writing:get_keys(0)) do
+        oldest_ms = math.min(oldest_ms, writing:get(worker) or oldest_ms)
+    end
+    return oldest_ms
+end
+
 function M.is_draining()
     return draining
 end
@@ -156,7 +175,7 @@ end
 
 -- Runs until the worker exits and every request has a response.
 function M.run()
-    state = "running"
+    state, pid = "running", tostring(ngx.worker.pid())
     repeat
         wake:wait(TICK_S)
         look_whether_draining() -- first: what was accepted so far is written below, and nothing arrives later

@@ -17,6 +17,7 @@ end
 function M.live()
     if not is_read() then return cors.preflight("GET, HEAD") or answer.wrong_method("GET, HEAD") end
     ngx.header["Primetime-Time"] = clock.wall_ms() -- the clock that decides whether a vote is in time
+    ngx.header["Primetime-Written"] = committer.written_ms() -- a result need not wait for writes after that
     ngx.header["Primetime-Tokens"] = config.tokens -- a result says whether voters were authenticated
     return answer.text(200, "live")
 end
