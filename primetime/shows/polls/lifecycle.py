@@ -11,7 +11,7 @@ from primetime.core import program
 from primetime.core.errors import UsageError
 from primetime.core.poll_spec import PollSpec
 from primetime.core.records import identity
-from primetime.data.storage.polls.records import CLOSED, NEVER_MS, OPENED, Mark, Poll, Records
+from primetime.data.storage.polls.records import CLOSED, ENDED, NEVER_MS, OPENED, Mark, Poll, Records
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import HBASE, REDIS, Stores
 from primetime.shows.polls.times import format_time
@@ -76,6 +76,12 @@ def close_poll(stores: Stores, poll: Poll, order: Order) -> Poll:
         _require_close_after_open(poll, CLOSED, order)
         stores.save(_mark_records(stores, poll, CLOSED, order))
     return settle(stores, poll)
+
+
+def close_later_rounds(stores: Stores, poll: Poll, order: Order) -> None:
+    """Without HBase, also close any later round, which may have begun while Redis was away."""
+    if HBASE not in stores.copies:
+        stores.save(_mark_records(stores, poll, ENDED, order))
 
 
 def set_timer(stores: Stores, poll: Poll, opening: Order, lasts_ms: int, undo_ms: int) -> Poll:
@@ -180,7 +186,7 @@ def _require_close_after_open(poll: Poll, kind: str, order: Order) -> None:
 def _mark_records(stores: Stores, poll: Poll, kind: str, order: Order, revision: int = 0) -> Records:
     unread = tuple(store for store in (HBASE, REDIS) if store in stores.failures and store not in stores.copies)
     clocks, by = order.clocks, identity.operator()
-    grace = kind == CLOSED and not order.is_stated and order.at_ms > order.given_ms
+    grace = kind != OPENED and not order.is_stated and order.at_ms > order.given_ms
     mark = Mark(order.at_ms, poll.spec, by, clocks.off_ms, order.given_ms, revision, unread, clocks.tokens, grace)
     if kind == OPENED:
         purpose = {"rehearsal": order.is_rehearsal, "ends_ms": order.ends_ms, "keeps_votes": order.keeps_votes}

@@ -50,6 +50,31 @@ def test_a_vote_that_waits_or_is_repeated_does_not_count_in_the_next_round(studi
     assert reasons == [("", "eve"), ("", "fay"), *(("early", user) for user in ("ann", "bob", "cyd", "dan", "dan"))]
 
 
+@pytest.mark.parametrize("is_first_closed", [True, False])
+def test_a_closing_without_hbase_also_closes_a_round_that_has_begun_without_redis(studio, is_first_closed):
+    studio.poll("open")
+    if is_first_closed:
+        studio.poll("close")
+    studio.is_redis_away = True
+    assert studio.poll("open", "--again", "--yes").data["round"] == 2
+    studio.is_redis_away = False
+    studio.send([ballot("ann", "a", show=studio.show)])
+    instant()
+    studio.hbase.down = True
+    done = studio.poll("close")
+    assert done.code == 0 and "for round 1 and any later one" in done.text
+    studio.hbase.down = False
+    send(studio, ballot("bob", "b", show=studio.show))
+    result = studio.poll("result")
+    assert (result.code, result.data["round"], nonzero(result.data["votes"]), result.data["late"]) == (
+        0,
+        2,
+        {"a": 1},
+        1,
+    )
+    assert studio.poll("open", "--again").data["closed_ms"] is None
+
+
 def test_an_opening_that_is_set_back_takes_over_the_votes_of_the_round_before(studio):
     opened_ms = studio.poll("open").data["opened_ms"]
     send(studio, ballot("ann", "a", show=studio.show, poll_round=1))

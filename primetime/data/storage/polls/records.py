@@ -23,6 +23,7 @@ LATEST_POLLS = 100
 # Kinds of records.
 OPENED = "opened"
 CLOSED = "closed"
+ENDED = "ended"  # a closing that was given without HBase, for any later round that only HBase had
 RESULT = "result"
 REHEARSED = "rehearsed"  # the result of a rehearsal, which no earlier version must take for a final one
 TOKEN = "token"
@@ -277,21 +278,25 @@ def is_plain_mark(key: str) -> bool:
     _, _, name = split_key(key)
     round_and_kind, *numbers = name.split("-")
     _, _, kind = round_and_kind.rpartition(".")
-    return kind in (OPENED, CLOSED) and len(numbers) == 1
+    return kind in (OPENED, CLOSED, ENDED) and len(numbers) == 1
 
 
 def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
     """Return the latest round of each poll with an opening, a closing or a result. Other records are skipped."""
     rounds: dict[tuple[str, str, int], list[tuple[str, str]]] = {}
+    endings: dict[tuple[str, str], list[tuple[int, Mark]]] = {}
     for key, text in sorted(records.items()):
         show, poll, name = split_key(key)
         round_and_kind, _, _ = name.partition("-")
         round_text, _, kind = round_and_kind.rpartition(".")
+        if kind == ENDED:
+            endings.setdefault((show, poll), []).append((int(round_text or 1), msgspec.json.decode(text, type=Mark)))
         if kind in (OPENED, CLOSED, RESULT, REHEARSED) and (not round_text or round_text.isdecimal()):
             rounds.setdefault((show, poll, int(round_text or 1)), []).append((kind, text))
     polls: dict[tuple[str, str], Poll] = {}
     for (show, poll, number), texts in sorted(rounds.items()):
-        marks, result = _parse_round(texts)
+        of_earlier_rounds = [mark for known, mark in endings.get((show, poll), ()) if known < number]
+        marks, result = _parse_round(texts, of_earlier_rounds)
         earlier = polls[show, poll].rounds if (show, poll) in polls else ()
         last_marks = dict(marks)  # by kind
         opened = last_marks.get(OPENED)
@@ -301,14 +306,31 @@ def parse_polls(records: Records) -> dict[tuple[str, str], Poll]:
     return polls
 
 
-def _parse_round(texts: list[tuple[str, str]]) -> tuple[Marks, FinalResult | None]:
+def _parse_round(texts: list[tuple[str, str]], endings: list[Mark]) -> tuple[Marks, FinalResult | None]:
     result_text = dict(texts).get(RESULT) or dict(texts).get(REHEARSED)
     if result_text:
         result = msgspec.json.decode(result_text, type=FinalResult)
         return result.marks or ((OPENED, result.opened), (CLOSED, result.closed)), result
     marks = [(kind, msgspec.json.decode(text, type=Mark)) for kind, text in texts]
-    marks.sort(key=lambda pair: (pair[1].revision, -pair[1].at_ms))  # the highest revision and earliest time go last
+    marks += [closing for ending in endings if (closing := _as_closing(ending, marks))]
+    marks.sort(key=_rank)
     return tuple(marks), None
+
+
+def _rank(kind_and_mark: tuple[str, Mark]) -> tuple[int, int]:
+    """The highest revision and the earliest time go last."""
+    _, mark = kind_and_mark
+    return mark.revision, -mark.at_ms
+
+
+def _as_closing(ending: Mark, marks: list[tuple[str, Mark]]) -> tuple[str, Mark] | None:
+    """The closing that an order would have given to a round with these marks, if it was open then."""
+    before = [(kind, mark) for kind, mark in marks if mark.given_ms <= ending.given_ms]
+    by_rank = dict(sorted(before, key=_rank))
+    opened, closed = by_rank.get(OPENED), by_rank.get(CLOSED)
+    if not opened or opened.at_ms >= ending.at_ms or (closed and closed.at_ms <= ending.at_ms):
+        return None
+    return CLOSED, msgspec.structs.replace(ending, revision=closed.revision if closed else 0)
 
 
 def latest_polls(polls: Mapping[tuple[str, str], Poll]) -> list[Poll]:

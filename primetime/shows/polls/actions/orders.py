@@ -250,7 +250,10 @@ class PollControl:
             hint = f"its result will need the time of the opening, from {state_time}"
             # The silent store may have the opening, and an outage must not keep a poll open.
             confirm(problem, hint, yes=self._answers[YES] or not stores.has_all_records, topic=NEVER_OPENED)
-        return lifecycle.close_poll(stores, before, order)
+        poll = lifecycle.close_poll(stores, before, order)
+        if not self._target.round:
+            lifecycle.close_later_rounds(stores, poll, order)
+        return poll
 
     @contextmanager
     def _giving_order(
@@ -291,7 +294,7 @@ class PollControl:
                         if asked:
                             undo = target.command(action, "--at", times.utc(asked[0].undo_ms))
                             notices.send(f"if that was a mistake, run {undo}")
-                        self._warn_of_failures(stores, poll)
+                        self._warn_of_failures(stores, poll, action)
                         try:
                             yield before, poll, order
                         finally:  # also if the answer's reader has exited
@@ -322,10 +325,11 @@ class PollControl:
             keep = self._target.command("open", "--at", times.utc(left_out.since_ms), KEEP_VOTES)
             notices.send(f"warning: this opening leaves out {left_out.votes} since {since}: to keep them, run {keep}")
 
-    def _warn_of_failures(self, stores: Stores, poll: Poll) -> None:
+    def _warn_of_failures(self, stores: Stores, poll: Poll, action: str) -> None:
         command = self._topology.command
+        later = " and any later one" if action == "close" and not self._target.round else ""
         effects = {
-            HBASE: f"Redis has it for round {poll.round}, and {self._target.command('result')} copies it",
+            HBASE: f"Redis has it for round {poll.round}{later}, and {self._target.command('result')} copies it",
             REDIS: "HBase has it, and the live counts follow when Redis is back",
         }
         if any(mark.revision and "" in mark.tokens for _, mark in poll.marks[-1:]):
