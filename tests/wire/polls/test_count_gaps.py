@@ -86,13 +86,14 @@ def test_an_opening_that_votes_have_overtaken_keeps_those_in_time(cluster, opera
     assert (cluster.read(), cluster.repaired()) == ("times", {"a": 1})
 
 
-@pytest.mark.parametrize(("late_ms", "read"), [(0, {"a": 1, "b": 1}), (basis.CLOSING_LEEWAY_MS, "times")])
-def test_a_closing_keeps_the_counts_only_if_it_reaches_redis_within_moments(cluster, operator, late_ms, read):
+@pytest.mark.parametrize(("at_ms", "read"), [(CLOSED_MS - 1, {"a": 1, "b": 1}), (CLOSED_MS, "times")])
+def test_a_closing_keeps_the_counts_only_if_no_vote_has_overtaken_it(cluster, operator, at_ms, read):
     operator.open()
     cluster.vote(OPENED_MS, ann="a")
-    cluster.vote(CLOSED_MS + late_ms, bob="b")
+    cluster.vote(at_ms, bob="b")
     operator.close()
     assert cluster.read() == read
+    assert cluster.repaired() == ({"a": 1} if at_ms == CLOSED_MS else read)
 
 
 def test_a_loss_is_a_gap_also_for_a_poll_that_nobody_has_opened(cluster):

@@ -21,8 +21,6 @@ from primetime.data.storage.polls.records import CLOSED, Mark, Poll, Window
 if TYPE_CHECKING:
     import redis
 
-# An order takes a moment to reach Redis. A recount for the votes of that moment would hide the counts at each closing.
-CLOSING_LEEWAY_MS = 3000
 RESTORING_S = 30  # a restore counts as running for so long after its last sign of life
 
 
@@ -93,11 +91,10 @@ def queue_order(transaction: Any, poll: Poll, kind: str, mark: Mark) -> None:
     """Move the basis along with a new opening or closing, if that moves no vote that Redis has seen."""
     if mark.at_ms < mark.given_ms or not mark.at_ms:
         return
-    leeway_ms = CLOSING_LEEWAY_MS if kind == CLOSED and not mark.revision else 0
     request = {
         "action": "close" if kind == CLOSED else "open",
         "times": times_of_poll(poll),
-        "before_ms": mark.at_ms + leeway_ms,
+        "before_ms": mark.at_ms,
         **poll_keys(poll.show, poll.name),
     }
     transaction.eval(script_text("basis.lua"), 0, orjson.dumps(request))

@@ -298,7 +298,8 @@ class PollControl:
                         try:
                             yield before, poll, order
                         finally:  # also if the answer's reader has exited
-                            live_count_update.follow_order(target.inventory, stores, poll, now, self.zone)
+                            if action == "open" or order.is_stated:  # a recount would delay the result
+                                live_count_update.follow_order(target.inventory, stores, poll, now, self.zone)
                             _upgrade_tables(stores)
                         if action == "close" and not order.undo_ms:  # otherwise a count follows, which is exact
                             _warn_of_uncounted(stores, poll)
