@@ -19,8 +19,8 @@ from libcloud.dns.types import RecordType
 from primetime.core import error_text, tls
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.waiting import stretch
-from primetime.drivers.aws.connection import TrustingConnection
 from primetime.drivers.aws.route53 import Route53Driver, text_record
+from primetime.drivers.aws.transport import TrustingConnection
 
 _PROVIDER_ERRORS = (LibcloudError, BaseHTTPError, requests.RequestException)
 TTL_S = 60

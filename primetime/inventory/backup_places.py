@@ -86,8 +86,10 @@ def _look_up(topology: Topology, name: str) -> Location | None:
 
 def open_location(topology: Topology, location: Location) -> Destination:
     """Use the secret, if the place takes it. If it is missing or refused, use the caller's own credentials."""
-    from primetime.drivers.aws.credentials import NoCredentials  # imported late: slow
-    from primetime.drivers.aws.errors import CredentialsRefused
+    from primetime.drivers.aws.errors import (
+        CredentialsRefused,
+        NoCredentials,  # imported late: slow
+    )
 
     if not location.has_keys:
         return location.open([None])

@@ -77,7 +77,7 @@ def test_a_generator_sends_the_burst_and_powers_off_without_heartbeats(
                     [instance] = generators.existing(services, topology.name)
                     ask = services.ec2.connection.invoke
                     found = ask("DescribeInstanceAttribute", InstanceId=instance, Attribute="userData")
-                    run_user_data(host, gateway, instance, base64.b64decode(found["userData"]["value"]))
+                    run_user_data(host, gateway, instance, base64.b64decode(found["UserData"]["Value"]))
                     booted.append(instance)
 
         def on_the_host(*given: Any) -> Machine:

@@ -46,8 +46,10 @@ class Location(msgspec.Struct, frozen=True):
 
     def open(self, keys: Sequence[AccessKey]) -> Destination:
         """Open it with the first key that it accepts, or raise the error of the last one."""
-        from primetime.drivers.aws.credentials import NoCredentials  # imported late: slow
-        from primetime.drivers.aws.errors import CredentialsRefused
+        from primetime.drivers.aws.errors import (
+            CredentialsRefused,
+            NoCredentials,  # imported late: slow
+        )
 
         try:
             return open_destination(self.to, self.region, access=BucketAccess(self.endpoint, self.kms_key, keys[0]))

@@ -1,5 +1,5 @@
-"""Shared code of the AWS drivers: libcloud's AWS connection with fixes.
+"""Drivers for AWS in libcloud's shape. botocore speaks the protocols below them.
 
-connection: signed calls with retries; query_protocol: parameters and XML; signing, errors, credentials, regions,
-metadata.
+connection: the drivers' base, and what they call; client: botocore, and the limits of its retries; transport: HTTP with
+the site's authorities and proxy; credentials, regions, errors, metadata; parameters: values and tags.
 """

@@ -8,17 +8,10 @@ from dataclasses import dataclass
 
 from libcloud.common.base import BaseDriver
 
-from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws import parameters
 from primetime.drivers.aws.connection import AwsDriver
-from primetime.drivers.aws.json_protocol import DocumentConnection
 
 ISSUED, PENDING = "ISSUED", "PENDING_VALIDATION"
-
-
-class CertificatesConnection(DocumentConnection):
-    service_name = "acm"
-    version = "2015-12-08"
-    target = "CertificateManager"
 
 
 @dataclass(frozen=True)
@@ -38,7 +31,6 @@ class CertificatesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """The certificates of one region."""
 
     name = "AWS Certificate Manager"
-    connectionCls = CertificatesConnection
     service = "acm"
 
     def request_certificate(self, name: str, tags: Mapping[str, str], other_names: Collection[str] = ()) -> str:
@@ -48,14 +40,14 @@ class CertificatesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             DomainName=name,
             ValidationMethod="DNS",
             IdempotencyToken=secrets.token_hex(16),  # for the retries of this call
-            Tags=query_protocol.tags(tags),
-            **({"SubjectAlternativeNames": [name, *other_names]} if other_names else {}),
+            Tags=parameters.tags(tags),
+            SubjectAlternativeNames=[name, *other_names] if other_names else None,
         )
         return str(answer["CertificateArn"])
 
     def list_arns(self, names: Collection[str]) -> list[str]:
         """The certificates with the default kind of key whose first name is one of these."""
-        listed = [row for page in self.connection.pages("ListCertificates") for row in page["CertificateSummaryList"]]
+        listed = self.connection.invoke("ListCertificates")["CertificateSummaryList"]
         return [row["CertificateArn"] for row in listed if row.get("DomainName") in names]
 
     def describe(self, arn: str) -> Certificate:
@@ -72,7 +64,7 @@ class CertificatesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         )
 
     def tags(self, arn: str) -> dict[str, str]:
-        return query_protocol.untagged(self.connection.invoke("ListTagsForCertificate", CertificateArn=arn).get("Tags"))
+        return parameters.untagged(self.connection.invoke("ListTagsForCertificate", CertificateArn=arn).get("Tags"))
 
     def leaf(self, arn: str) -> str:
         """An issued certificate as PEM, without its chain."""

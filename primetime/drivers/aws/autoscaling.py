@@ -7,12 +7,11 @@ AutoScalePolicy, create_auto_scale_group, list_auto_scale_group_members.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
 from typing import Any
 
 from libcloud.common.base import BaseDriver
 
-from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws import parameters
 from primetime.drivers.aws.autoscaling_types import (
     AutoScaleGroup,
     AutoScaleMember,
@@ -24,8 +23,8 @@ from primetime.drivers.aws.autoscaling_types import (
     read_hook,
     read_member,
 )
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
-from primetime.drivers.aws.query_protocol import texts_of
+from primetime.drivers.aws.connection import AwsDriver
+from primetime.drivers.aws.parameters import texts_of
 
 __all__ = [
     "AutoScaleGroup",
@@ -45,17 +44,11 @@ PAGE = 100  # maximum of DescribeAutoScalingGroups
 PROTECTED_AT_ONCE = 50  # maximum of SetInstanceProtection
 
 
-class AutoScalingConnection(AwsConnection):
-    service_name = "autoscaling"
-    version = "2011-01-01"
-
-
 class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """Auto Scaling in one region. Without a key, credentials come from the environment, a profile or a role."""
 
     name = "Amazon EC2 Auto Scaling"
     website = "https://aws.amazon.com/autoscaling/"
-    connectionCls = AutoScalingConnection
     service = "autoscaling"
 
     def list_auto_scale_groups(
@@ -103,7 +96,7 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             DefaultCooldown=ex_cooldown_s,
             NewInstancesProtectedFromScaleIn=ex_protect_from_scale_in,
             LifecycleHookSpecificationList=[hook.wire for hook in ex_hooks],
-            Tags=[{**tag, "PropagateAtLaunch": True} for tag in query_protocol.tags(tags or {})],
+            Tags=[{**tag, "PropagateAtLaunch": True} for tag in parameters.tags(tags or {})],
             **launch_definition(launch_template, ex_sizes, ex_spot_share, min_size),
         )
 
@@ -126,7 +119,7 @@ class AutoScalingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     def ex_tag_auto_scale_group(self, group: Group, tags: Mapping[str, str], propagate: bool = True) -> None:
         """Set tags of a group; with `propagate` also of the instances that it launches from now on."""
         whose = {"ResourceId": group, "ResourceType": "auto-scaling-group", "PropagateAtLaunch": propagate}
-        self._invoke("CreateOrUpdateTags", Tags=[{**tag, **whose} for tag in query_protocol.tags(tags)])
+        self._invoke("CreateOrUpdateTags", Tags=[{**tag, **whose} for tag in parameters.tags(tags)])
 
     def delete_auto_scale_group(self, group: Group, force: bool = False) -> None:
         """Delete a group. InUse if it has instances; `force` deletes them too, without running their hooks."""
@@ -325,18 +318,14 @@ def launch_definition(launch_template: str, sizes: Sequence[str], spot_share: fl
     }
 
 
-def _instant(time: datetime | None) -> str | None:
-    return time.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if time else None
-
-
 def _action_values(action: ScheduledAction) -> dict[str, Any]:
     return {
         "ScheduledActionName": action.name,
         "MinSize": action.min_size,
         "MaxSize": action.max_size,
         "DesiredCapacity": action.desired,
-        "StartTime": _instant(action.start),
-        "EndTime": _instant(action.end),
+        "StartTime": action.start and action.start.replace(microsecond=0),
+        "EndTime": action.end and action.end.replace(microsecond=0),
         "Recurrence": action.recurrence,
         "TimeZone": action.time_zone,
     }

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
 
-from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws import parameters
 
 # A group needs these processes to grow on time, and to replace a dead member.
 NEEDED_PROCESSES = ("Launch", "ScheduledActions", "AddToLoadBalancer", "HealthCheck", "ReplaceUnhealthy", "Terminate")
@@ -28,7 +28,7 @@ class AutoScaleMember:
 
 @dataclass(frozen=True)
 class AutoScaleGroup:
-    """An existing group. `extra` has AWS's whole answer in plain values."""
+    """An existing group. `extra` has AWS's whole answer as botocore parses it."""
 
     name: str
     min_size: int
@@ -42,7 +42,7 @@ class AutoScaleGroup:
 
 @dataclass(frozen=True)
 class AutoScalePolicy:
-    """A policy of a group. `extra` has AWS's whole answer in plain values."""
+    """A policy of a group. `extra` has AWS's whole answer as botocore parses it."""
 
     name: str
     kind: str  # TargetTrackingScaling, StepScaling, SimpleScaling
@@ -90,12 +90,12 @@ class LifecycleHook:
 def read_group(plain: Mapping[str, Any]) -> AutoScaleGroup:
     return AutoScaleGroup(
         name=plain["AutoScalingGroupName"],
-        min_size=int(plain["MinSize"]),
-        max_size=int(plain["MaxSize"]),
-        desired=int(plain["DesiredCapacity"]),
+        min_size=plain["MinSize"],
+        max_size=plain["MaxSize"],
+        desired=plain["DesiredCapacity"],
         members=tuple(read_member(each) for each in plain.get("Instances") or []),
         suspended=tuple(each["ProcessName"] for each in plain.get("SuspendedProcesses") or []),
-        tags=query_protocol.untagged(plain.get("Tags")),
+        tags=parameters.untagged(plain.get("Tags")),
         extra=plain,
     )
 
@@ -106,27 +106,20 @@ def read_member(plain: Mapping[str, Any]) -> AutoScaleMember:
         state=plain["LifecycleState"],
         health=plain["HealthStatus"],
         zone=plain["AvailabilityZone"],
-        protected=plain.get("ProtectedFromScaleIn") == "true",
+        protected=plain.get("ProtectedFromScaleIn", False),
         size=plain.get("InstanceType") or "",
         version=str((plain.get("LaunchTemplate") or {}).get("Version") or ""),
     )
 
 
 def read_action(plain: Mapping[str, Any]) -> ScheduledAction:
-    def number(key: str) -> int | None:
-        return int(plain[key]) if plain.get(key) is not None else None
-
-    def instant(key: str) -> datetime | None:
-        text = plain.get(key)
-        return datetime.fromisoformat(text.replace("Z", "+00:00")).astimezone(UTC) if text else None
-
     return ScheduledAction(
         name=plain["ScheduledActionName"],
-        min_size=number("MinSize"),
-        max_size=number("MaxSize"),
-        desired=number("DesiredCapacity"),
-        start=instant("StartTime"),
-        end=instant("EndTime"),
+        min_size=plain.get("MinSize"),
+        max_size=plain.get("MaxSize"),
+        desired=plain.get("DesiredCapacity"),
+        start=plain.get("StartTime"),
+        end=plain.get("EndTime"),
         recurrence=plain.get("Recurrence"),
         time_zone=plain.get("TimeZone"),
     )
@@ -136,6 +129,6 @@ def read_hook(plain: Mapping[str, Any]) -> LifecycleHook:
     return LifecycleHook(
         name=plain["LifecycleHookName"],
         transition=plain["LifecycleTransition"].rpartition("_")[2].lower(),
-        timeout_s=int(plain["HeartbeatTimeout"]),
+        timeout_s=plain["HeartbeatTimeout"],
         otherwise=plain["DefaultResult"],
     )

@@ -3,24 +3,13 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from pathlib import Path
-
-from primetime.drivers.aws.errors import AwsError
 
 CALL_LOG = "PRIMETIME_AWS_CALLS"
 
 
-@contextmanager
-def logged(action: str, attempt: int) -> Iterator[None]:
-    code = ""
-    try:
-        yield
-    except Exception as error:
-        code = error.code if isinstance(error, AwsError) else type(error).__name__
-        raise
-    finally:
-        if file := os.environ.get(CALL_LOG):
-            with suppress(OSError), Path(file).open("a") as log:
-                log.write(f"{action}\t{attempt}\t{code}\n")
+def add(action: str, attempt: int, code: str) -> None:
+    if file := os.environ.get(CALL_LOG):
+        with suppress(OSError), Path(file).open("a") as log:
+            log.write(f"{action}\t{attempt}\t{code}\n")

@@ -7,8 +7,8 @@ from typing import Any
 
 from libcloud.common.base import BaseDriver
 
-from primetime.drivers.aws import query_protocol
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws import parameters
+from primetime.drivers.aws.connection import AwsDriver
 
 # alarm in the first minute at the threshold; an empty queue sends no data for hours
 AT_ONCE = {
@@ -18,16 +18,10 @@ AT_ONCE = {
 }
 
 
-class AlarmsConnection(AwsConnection):
-    service_name = "monitoring"
-    version = "2010-08-01"
-
-
 class AlarmsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """CloudWatch's alarms in one region."""
 
     name = "Amazon CloudWatch"
-    connectionCls = AlarmsConnection
     service = "monitoring"
 
     def put_alarm(
@@ -43,7 +37,7 @@ class AlarmsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             Threshold=threshold,
             **AT_ONCE,
             AlarmActions=[act],
-            Tags=query_protocol.tags(tags),
+            Tags=parameters.tags(tags),
         )
 
     def find_alarm(self, name: str) -> dict[str, Any] | None:

@@ -7,14 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import Any
 
 from libcloud.common.base import BaseDriver
 
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.aws import query_protocol
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws import parameters
+from primetime.drivers.aws.connection import AwsDriver
 from primetime.drivers.aws.tags import NEW
 
 
@@ -40,14 +39,6 @@ class Volume:
         return NEW in self.tags and not self.snapshot
 
 
-class VolumesConnection(AwsConnection):
-    """EC2 writes lists without `member`."""
-
-    service_name = "ec2"
-    version = "2016-11-15"
-    member = ""
-
-
 class Volumes:
     """Volume operations over any connection to EC2."""
 
@@ -60,13 +51,13 @@ class Volumes:
         if zone:
             filters["availability-zone"] = zone
         answer = self._connection.invoke(
-            "DescribeVolumes", Filter=[{"Name": name, "Value": [value]} for name, value in filters.items()]
+            "DescribeVolumes", Filters=[{"Name": name, "Values": [value]} for name, value in filters.items()]
         )
-        return [_volume(each) for each in answer.get("volumeSet") or []]
+        return [_volume(each) for each in answer.get("Volumes") or []]
 
     def get_volume(self, volume: str) -> Volume:
         """The volume with this id. PrimetimeError if AWS does not list it."""
-        volumes = self._connection.invoke("DescribeVolumes", VolumeId=[volume]).get("volumeSet")
+        volumes = self._connection.invoke("DescribeVolumes", VolumeIds=[volume]).get("Volumes")
         if not volumes:
             raise PrimetimeError(f"AWS does not list the volume {volume}", hint="run the command again in a minute")
         return _volume(volumes[0])
@@ -80,10 +71,10 @@ class Volumes:
         self._connection.invoke("DetachVolume", VolumeId=volume, InstanceId=instance)
 
     def ex_mark_volume(self, volume: str, tags: Mapping[str, str]) -> None:
-        self._connection.invoke("CreateTags", ResourceId=[volume], Tag=query_protocol.tags(tags))
+        self._connection.invoke("CreateTags", Resources=[volume], Tags=parameters.tags(tags))
 
     def ex_unmark_volume(self, volume: str, names: list[str]) -> None:
-        self._connection.invoke("DeleteTags", ResourceId=[volume], Tag=[{"Key": name} for name in names])
+        self._connection.invoke("DeleteTags", Resources=[volume], Tags=[{"Key": name} for name in names])
 
     def destroy_volume(self, volume: str) -> None:
         """Delete a volume. InUse while it is attached."""
@@ -94,7 +85,6 @@ class VolumesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """Volumes of one region. Without a key, credentials come from the environment, a profile or a role."""
 
     name = "Amazon EBS"
-    connectionCls = VolumesConnection
     service = "ec2"
 
     @property
@@ -103,21 +93,17 @@ class VolumesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
 
 def _volume(plain: Mapping[str, Any]) -> Volume:
-    attached = (plain.get("attachmentSet") or [{}])[0]
+    attached = (plain.get("Attachments") or [{}])[0]
     return Volume(
-        id=plain["volumeId"],
-        zone=plain["availabilityZone"],
-        state=plain["status"],
-        tags=query_protocol.untagged(plain.get("tagSet"), "key", "value"),
-        instance=attached.get("instanceId") or "",
-        device=attached.get("device") or "",
-        attached_at=_epoch(attached.get("attachTime")),
-        attachment=attached.get("status") or "",
-        gb=int(plain.get("size") or 0),
-        snapshot=plain.get("snapshotId") or "",
+        id=plain["VolumeId"],
+        zone=plain["AvailabilityZone"],
+        state=plain["State"],
+        tags=parameters.untagged(plain.get("Tags")),
+        instance=attached.get("InstanceId") or "",
+        device=attached.get("Device") or "",
+        attached_at=int(attached["AttachTime"].timestamp()) if "AttachTime" in attached else 0,
+        attachment=attached.get("State") or "",
+        gb=int(plain.get("Size") or 0),
+        snapshot=plain.get("SnapshotId") or "",
         extra=plain,
     )
-
-
-def _epoch(text: str | None) -> int:
-    return int(datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()) if text else 0

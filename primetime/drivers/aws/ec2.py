@@ -1,7 +1,7 @@
-"""libcloud's EC2 driver with fixes: every region, signature version 4 in POST requests, paging, retries, typed errors.
+"""libcloud's EC2 driver above botocore: every region, signature version 4, paging, retries, typed errors.
 
 Usable by any program: all methods of EC2NodeDriver work. It adds launch templates; `connection.invoke` calls any other
-action with plain values.
+action as boto3's reference describes it.
 """
 
 from __future__ import annotations
@@ -12,18 +12,22 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, cast
+from urllib.parse import urlencode
 
+from libcloud.common.base import XmlResponse
+from libcloud.common.types import MalformedResponseError
 from libcloud.compute.base import NodeSize
 from libcloud.compute.constants.ec2_region_details_partial import REGION_DETAILS
 from libcloud.compute.drivers.ec2 import API_VERSION, NAMESPACE, EC2NodeDriver, IdempotentParamError
 from libcloud.compute.types import KeyPairDoesNotExistError
 
-from primetime.drivers.aws import query_protocol
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver, AwsResponse
-from primetime.drivers.aws.errors import AwsError, NotFound, Refusal, TokenSpent
+from primetime.drivers.aws import parameters
+from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws.errors import AwsError, NotAws, NotFound, Refusal, TokenSpent
 from primetime.drivers.errors import DriverUsageError
 
 USER_DATA_BYTES = 16_384  # EC2's limit, before base64
+_FORM = "application/x-www-form-urlencoded; charset=utf-8"
 
 
 class KeyPairNotFound(NotFound, KeyPairDoesNotExistError):
@@ -39,23 +43,41 @@ class TokenMismatch(TokenSpent, IdempotentParamError):
     """This client token was used with other parameters."""
 
 
-class Ec2Response(AwsResponse):
-    """Also raises the types that only libcloud's EC2 driver has."""
+class Ec2Connection(AwsConnection):
+    """Also serves libcloud's own methods, which write EC2's parameters and read its XML."""
 
-    def error_for(self, refusal: Refusal) -> AwsError:
+    carrier = "DescribeRegions"
+
+    def request(self, action: str, params: Mapping[str, Any], **_: Any) -> Any:
+        """One action. Later pages are appended to the lists of the first one."""
+        answer = self._page(params)
+        token = answer.object.findtext("{*}nextToken")
+        while token and params["Action"].startswith("Describe"):
+            page = self._page({**params, "NextToken": token}).object
+            for items in answer.object:
+                items.extend(page.findall(f"{items.tag}/*"))
+            token = page.findtext("{*}nextToken")
+        return answer
+
+    def _page(self, params: Mapping[str, Any]) -> Any:
+        name, body = params["Action"], urlencode({**params, "Version": API_VERSION})
+        response = self.relay(name, "POST", "/", {"Content-Type": _FORM}, body, has_token="ClientToken" in params)
+        try:
+            answer = cast(Any, XmlResponse)(response, self)
+        except MalformedResponseError as error:
+            refusal = Refusal("no answer of AWS", response.text[:200], f"ec2:{name}", response.status_code)
+            raise NotAws(refusal) from error
+        for element in answer.object.iter():  # libcloud expects one namespace, but endpoints use several
+            element.tag = f"{{{NAMESPACE}}}{element.tag.rpartition('}')[2]}"
+        return answer
+
+    def error_for(self, refusal: Refusal, response: Any) -> AwsError:
+        """Also the types that only libcloud's EC2 driver has."""
         if refusal.code == "InvalidKeyPair.NotFound":
             return KeyPairNotFound(refusal)
-        return TokenMismatch(refusal) if refusal.code == "IdempotentParameterMismatch" else super().error_for(refusal)
-
-
-class Ec2Connection(AwsConnection):
-    """EC2 writes lists without `member`, and libcloud expects its answers in an XML namespace."""
-
-    responseCls = Ec2Response
-    service_name = "ec2"
-    version = API_VERSION
-    member = ""
-    xml_namespace = NAMESPACE
+        if refusal.code == "IdempotentParameterMismatch":
+            return TokenMismatch(refusal)
+        return super().error_for(refusal, response)
 
 
 @dataclass(frozen=True)
@@ -88,13 +110,13 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
         """The instance types of libcloud's table. For a region that it lacks, those that EC2 lists, without prices."""
         if self.region_name in REGION_DETAILS and (sizes := cast(Any, super()).list_sizes(location)):
             return list(sizes)
-        listed = self.connection.invoke("DescribeInstanceTypes").get("instanceTypeSet") or []
+        listed = self.connection.invoke("DescribeInstanceTypes").get("InstanceTypes") or []
         return [self._size(instance_type) for instance_type in listed]
 
     def _size(self, plain: Mapping[str, Any]) -> NodeSize:
-        name, ram_mb = plain["instanceType"], int(plain["memoryInfo"]["sizeInMiB"])
-        disk_gb = int((plain.get("instanceStorageInfo") or {}).get("totalSizeInGB") or 0)
-        extra = {"vcpu": plain["vCpuInfo"]["defaultVCpus"]}
+        name, ram_mb = plain["InstanceType"], int(plain["MemoryInfo"]["SizeInMiB"])
+        disk_gb = int((plain.get("InstanceStorageInfo") or {}).get("TotalSizeInGB") or 0)
+        extra = {"vcpu": str(plain["VCpuInfo"]["DefaultVCpus"])}
         return NodeSize(name, name, ram_mb, disk_gb, bandwidth=None, price=cast(Any, None), driver=self, extra=extra)
 
     def ex_create_launch_template(
@@ -106,9 +128,9 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
             LaunchTemplateName=name,
             LaunchTemplateData=template_data(data),
             ClientToken=client_token,
-            **query_protocol.tagged("launch-template", {**self.template_tags, **(tags or {})}),
+            **parameters.tagged("launch-template", {**self.template_tags, **(tags or {})}),
         )
-        return _template(made["launchTemplate"])
+        return _template(made["LaunchTemplate"])
 
     def ex_create_launch_template_version(
         self, template: LaunchTemplate, data: Mapping[str, Any], client_token: str | None = None
@@ -120,7 +142,7 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
             LaunchTemplateData=template_data(data),
             ClientToken=client_token,
         )
-        return int(made["launchTemplateVersion"]["versionNumber"])
+        return int(made["LaunchTemplateVersion"]["VersionNumber"])
 
     def ex_copy_launch_template_version(
         self, template: LaunchTemplate, version: str, image: str, user_data: str | None = None
@@ -136,19 +158,19 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
             LaunchTemplateData={"ImageId": image, "UserData": user_data},  # AWS requires a value, and copies the rest
             ClientToken=f"{template.id}-{template.latest}-{version}",
         )
-        return int(made["launchTemplateVersion"]["versionNumber"])
+        return int(made["LaunchTemplateVersion"]["VersionNumber"])
 
     def ex_list_launch_templates(self, filters: Mapping[str, str] | None = None) -> list[LaunchTemplate]:
         """Launch templates that match EC2's filters (`tag:Name`)."""
-        answer = self.connection.invoke("DescribeLaunchTemplates", Filter=ec2_filters(filters))
-        return [_template(each) for each in answer.get("launchTemplates") or []]
+        answer = self.connection.invoke("DescribeLaunchTemplates", Filters=ec2_filters(filters))
+        return [_template(each) for each in answer.get("LaunchTemplates") or []]
 
     def ex_get_launch_template_data(self, template: LaunchTemplate, version: str = "$Latest") -> dict[str, Any]:
-        """The data of a version in plain values, named as in EC2's answer."""
+        """The data of a version as botocore parses it."""
         answer = self.connection.invoke(
-            "DescribeLaunchTemplateVersions", LaunchTemplateId=template.id, LaunchTemplateVersion=[version]
+            "DescribeLaunchTemplateVersions", LaunchTemplateId=template.id, Versions=[version]
         )
-        data: dict[str, Any] = answer["launchTemplateVersionSet"][0]["launchTemplateData"] or {}
+        data: dict[str, Any] = answer["LaunchTemplateVersions"][0]["LaunchTemplateData"] or {}
         return data
 
     def ex_delete_launch_template(self, template: LaunchTemplate) -> bool:
@@ -160,7 +182,8 @@ class Ec2Driver(AwsDriver, EC2NodeDriver):  # type: ignore[misc]
 def ec2_filters(filters: Mapping[str, str | list[str]] | Mapping[str, str] | None) -> list[dict[str, Any]]:
     """EC2's filters from a mapping. A list of values matches any of them."""
     return [
-        {"Name": name, "Value": [value] if isinstance(value, str) else value} for name, value in (filters or {}).items()
+        {"Name": name, "Values": [value] if isinstance(value, str) else value}
+        for name, value in (filters or {}).items()
     ]
 
 
@@ -174,8 +197,8 @@ def template_data(data: Mapping[str, Any]) -> dict[str, Any]:
 
 def _template(plain: Mapping[str, Any]) -> LaunchTemplate:
     return LaunchTemplate(
-        id=plain["launchTemplateId"],
-        name=plain["launchTemplateName"],
-        latest=int(plain["latestVersionNumber"]),
-        tags=query_protocol.untagged(plain.get("tagSet"), "key", "value"),
+        id=plain["LaunchTemplateId"],
+        name=plain["LaunchTemplateName"],
+        latest=int(plain["LatestVersionNumber"]),
+        tags=parameters.untagged(plain.get("Tags")),
     )

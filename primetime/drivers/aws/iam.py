@@ -10,26 +10,15 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
-from urllib.parse import unquote
 
 from libcloud.common.base import BaseDriver
 
 from primetime.drivers.aws import regions
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws.connection import AwsDriver
 from primetime.drivers.aws.errors import AlreadyExists, LimitReached, NotFound
 
 POLICY = "own"  # name of a role's only policy
 _OWN_PRINCIPAL = ("aws-cn", "aws-iso", "aws-iso-b")
-
-
-class IamConnection(AwsConnection):
-    service_name = "iam"
-    version = "2010-05-08"
-
-
-class StsConnection(AwsConnection):
-    service_name = "sts"
-    version = "2011-06-15"
 
 
 def trust(region: str) -> dict[str, Any]:
@@ -82,7 +71,6 @@ class StsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """AWS's Security Token Service in one region."""
 
     name = "AWS Security Token Service"
-    connectionCls = StsConnection
     service = "sts"
 
     def account(self) -> Account:
@@ -99,13 +87,7 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """IAM roles for instances."""
 
     name = "AWS Identity and Access Management"
-    connectionCls = IamConnection
     service = "iam"
-
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        """`region`: any region of the partition. IAM's own region replaces it, because signatures require that."""
-        region = kwargs.get("region") or regions.configured_region()
-        super().__init__(*args, **{**kwargs, "region": regions.iam_region(region)})
 
     def list_machine_roles(self, path: str) -> list[MachineRole]:
         """Roles under a path."""
@@ -114,7 +96,7 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             MachineRole(
                 each["RoleName"],
                 each.get("Description") or "",
-                principals(json.loads(unquote(each["AssumeRolePolicyDocument"]))),
+                principals(each["AssumeRolePolicyDocument"]),
             )
             for each in roles
         ]
@@ -127,7 +109,7 @@ class IamDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     def machine_role_policy(self, name: str) -> dict[str, Any]:
         """The policy of a machine's role."""
         answer = self.connection.invoke("GetRolePolicy", RoleName=name, PolicyName=POLICY)
-        document: dict[str, Any] = json.loads(unquote(answer["PolicyDocument"]))
+        document: dict[str, Any] = answer["PolicyDocument"]
         return document
 
     def permissions_boundary(self, role: str) -> str | None:

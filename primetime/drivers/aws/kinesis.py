@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from base64 import b64decode, b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from libcloud.common.base import BaseDriver
 
-from primetime.drivers.aws.connection import AwsDriver
+from primetime.drivers.aws.connection import AwsConnection, AwsDriver
 from primetime.drivers.aws.errors import Refusal
-from primetime.drivers.aws.json_protocol import DocumentConnection
 
 _CALLS = 100  # remembered calls; the list must not grow in a daemon that runs for months
 
 
-class StreamsConnection(DocumentConnection):
+class StreamsConnection(AwsConnection):
     """Calls are not retried here: the daemons that use it retry themselves, so that they can stop and report."""
 
-    service_name = "kinesis"
-    version = "2013-12-02"
-    target = "Kinesis_20131202"
     budget_s = 0.0
 
 
@@ -50,7 +45,7 @@ class StreamsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def put_records(self, stream: str, records: Sequence[tuple[str, bytes]]) -> list[Refusal | None]:
         """Put (key, data) into a stream. Returns an entry for each record: None, or why it was refused."""
-        given = [{"PartitionKey": key, "Data": b64encode(data).decode()} for key, data in records]
+        given = [{"PartitionKey": key, "Data": data} for key, data in records]
         answers = self._invoke("PutRecords", StreamName=stream, Records=given)["Records"]
         return [
             Refusal(each["ErrorCode"], each.get("ErrorMessage") or "", "kinesis:PutRecords")
@@ -63,7 +58,7 @@ class StreamsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         """Every shard that still has records, by its name."""
         shards, token = dict[str, Shard](), None
         while True:
-            asked = {"NextToken": token} if token else {"StreamName": stream}
+            asked = {"NextToken": token} if token else {"StreamName": stream}  # botocore's paginator would send both
             page = self._invoke("ListShards", **asked)
             for each in page["Shards"]:
                 parents = (each.get("ParentShardId"), each.get("AdjacentParentShardId"))
@@ -83,7 +78,7 @@ class StreamsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         page = self._invoke("GetRecords", ShardIterator=iterator, Limit=most)
         records = page["Records"]
         return Page(
-            [b64decode(each["Data"]) for each in records],
+            [each["Data"] for each in records],
             str(records[-1]["SequenceNumber"]) if records else "",
             page.get("NextShardIterator") or "",
             int(page.get("MillisBehindLatest") or 0),
@@ -91,4 +86,4 @@ class StreamsDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def _invoke(self, action: str, **values: Any) -> Any:
         del self.calls[:-_CALLS]
-        return self.connection.invoke(action, **values)
+        return self.connection.first_page(action, **values)

@@ -11,21 +11,16 @@ from typing import Any
 
 from libcloud.common.base import BaseDriver
 
-from primetime.drivers.aws import query_protocol
-from primetime.drivers.aws.connection import AwsConnection, AwsDriver
+from primetime.drivers.aws import parameters
+from primetime.drivers.aws.connection import AwsDriver
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.query_protocol import texts_of
+from primetime.drivers.aws.parameters import texts_of
 
 PROXY_PROTOCOL = "proxy_protocol_v2.enabled"
 PRESERVE_CLIENT_IP = "preserve_client_ip.enabled"
 DRAIN_SECONDS = "deregistration_delay.timeout_seconds"
 RESETS_UNHEALTHY = "target_health_state.unhealthy.connection_termination.enabled"
 UNHEALTHY_SECONDS = "target_health_state.unhealthy.draining_interval_seconds"
-
-
-class BalancingConnection(AwsConnection):
-    service_name = "elasticloadbalancing"
-    version = "2015-12-01"
 
 
 @dataclass(frozen=True)
@@ -79,7 +74,6 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     name = "Amazon Network Load Balancing"
     website = "https://aws.amazon.com/elasticloadbalancing/"
-    connectionCls = BalancingConnection
     service = "elasticloadbalancing"
 
     def list_balancers(self) -> list[NetworkBalancer]:
@@ -97,7 +91,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             Type="network",
             Scheme="internal" if internal else "internet-facing",
             Subnets=texts_of(subnets),
-            Tags=query_protocol.tags(tags or {}),
+            Tags=parameters.tags(tags or {}),
         )
         return _balancer(made["LoadBalancers"][0])
 
@@ -139,7 +133,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             Port=port,
             TargetType="instance",
             **health_check(health_path, ex_health_port),
-            Tags=query_protocol.tags(tags or {}),
+            Tags=parameters.tags(tags or {}),
         )
         return _target_group(made["TargetGroups"][0])
 
@@ -191,7 +185,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             **listener_protocol(certificate, policy),
             Port=port,
             DefaultActions=[{"Type": "forward", "TargetGroupArn": target_group}],
-            Tags=query_protocol.tags(tags or {}),
+            Tags=parameters.tags(tags or {}),
         )
         return _listener(made["Listeners"][0])
 
@@ -233,7 +227,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def ex_add_tags(self, resource: str, tags: Mapping[str, str]) -> None:
         """Set tags of a load balancer or a target group. Its other tags stay."""
-        self._invoke("AddTags", ResourceArns=[resource], Tags=query_protocol.tags(tags))
+        self._invoke("AddTags", ResourceArns=[resource], Tags=parameters.tags(tags))
 
     def ex_tags(self, resources: Sequence[str]) -> dict[str, dict[str, str]]:
         """ARN → tags of the existing resources. AWS accepts 20 at a time, and refuses all if one is missing."""
@@ -248,7 +242,7 @@ class BalancingDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         except NotFound:
             half = len(resources) // 2
             return self._tags(resources[:half]) | self._tags(resources[half:]) if half else {}
-        return {each["ResourceArn"]: query_protocol.untagged(each.get("Tags")) for each in answer["TagDescriptions"]}
+        return {each["ResourceArn"]: parameters.untagged(each.get("Tags")) for each in answer["TagDescriptions"]}
 
     def _invoke(self, action: str, **values: Any) -> Any:
         return self.connection.invoke(action, **values)

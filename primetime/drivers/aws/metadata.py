@@ -1,4 +1,4 @@
-"""Instance metadata (IMDSv2): the role's credentials, the instance's id, its target life-cycle state."""
+"""Instance metadata (IMDSv2): the instance's id, its region, its target life-cycle state."""
 
 from __future__ import annotations
 

@@ -9,22 +9,14 @@ from typing import Any
 from libcloud.common.base import BaseDriver
 
 from primetime.drivers.aws.connection import AwsDriver
-from primetime.drivers.aws.json_protocol import DocumentConnection
 
 REGION = "us-east-1"  # the service runs in few regions, with the prices of all regions
-
-
-class PriceListConnection(DocumentConnection):
-    service_name = "pricing"
-    version = "2017-10-15"
-    target = "AWSPriceListService"
 
 
 class PriceListDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """AWS's Price List service."""
 
     name = "AWS Price List"
-    connectionCls = PriceListConnection
     service = "api.pricing"
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
@@ -33,12 +25,12 @@ class PriceListDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     def price(self, service_code: str, attributes: Mapping[str, str], usage: str = "") -> float | None:
         """Return the price of the first product with these `attributes` whose usage type ends with `usage`, or None."""
         filters = [{"Type": "TERM_MATCH", "Field": key, "Value": value} for key, value in attributes.items()]
-        for page in self.connection.pages("GetProducts", ServiceCode=service_code, Filters=filters):
-            for text in page.get("PriceList") or []:
-                product = json.loads(text)
-                on_demand = _on_demand(product)
-                if on_demand and product["product"]["attributes"].get("usagetype", "").endswith(usage):
-                    return on_demand
+        answer = self.connection.invoke("GetProducts", ServiceCode=service_code, Filters=filters)
+        for text in answer.get("PriceList") or []:
+            product = json.loads(text)
+            on_demand = _on_demand(product)
+            if on_demand and product["product"]["attributes"].get("usagetype", "").endswith(usage):
+                return on_demand
         return None
 
 

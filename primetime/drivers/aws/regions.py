@@ -1,4 +1,4 @@
-"""Endpoints of AWS's services, computed from the region: libcloud's table lacks fourteen regions and every new one."""
+"""Endpoints and partitions of AWS, from the environment and botocore's table, which is read only when needed."""
 
 from __future__ import annotations
 
@@ -6,46 +6,21 @@ import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
+from typing import Any
 from urllib.parse import urlsplit
 
 from primetime.core.errors import UsageError
 
 REGION = re.compile(r"[a-z]{2,5}(-[a-z]+){1,2}-[0-9]+")
-# partitions by the prefixes of their regions: https://docs.aws.amazon.com/general/latest/gr/rande.html
-_SUFFIXES = {
-    "cn-": "amazonaws.com.cn",
-    "us-iso-": "c2s.ic.gov",
-    "us-isob-": "sc2s.sgov.gov",
-    "us-isof-": "csp.hci.ic.gov",
-    "eu-isoe-": "cloud.adc-e.uk",
-    "eusc-": "amazonaws.eu",
-}
-_PARTITIONS = {
-    "cn-": "aws-cn",
-    "us-gov-": "aws-us-gov",
-    "us-iso-": "aws-iso",
-    "us-isob-": "aws-iso-b",
-    "us-isof-": "aws-iso-f",
-    "eu-isoe-": "aws-iso-e",
-    "eusc-": "aws-eusc",
-}
-# IAM is one service for all regions of a partition: its host, and the region in its signatures
-_IAM = {
-    "cn-": ("iam.cn-north-1", "cn-north-1"),
-    "us-gov-": ("iam.us-gov", "us-gov-west-1"),
-    "us-iso-": ("iam.us-iso-east-1", "us-iso-east-1"),
-    "us-isob-": ("iam.us-isob-east-1", "us-isob-east-1"),
-    "us-isof-": ("iam.us-isof-south-1", "us-isof-south-1"),
-    "eu-isoe-": ("iam.eu-isoe-west-1", "eu-isoe-west-1"),
-    "eusc-": ("iam.eusc-de-east-1", "eusc-de-east-1"),
-    "": ("iam", "us-east-1"),
-}
-_SHORT = {
-    "elasticloadbalancing": "ELASTIC_LOAD_BALANCING_V2",
-    "autoscaling": "AUTO_SCALING",
-    "ec2": "EC2",
-    "portal.sso": "SSO",
-    "oidc": "SSO_OIDC",
+# prefix of a service's endpoints → its name in botocore, and in AWS_ENDPOINT_URL_<SERVICE>, where these differ from it
+_NAMES = {
+    "api.pricing": ("pricing", "PRICING"),
+    "autoscaling": ("autoscaling", "AUTO_SCALING"),
+    "elasticloadbalancing": ("elbv2", "ELASTIC_LOAD_BALANCING_V2"),
+    "monitoring": ("cloudwatch", "CLOUDWATCH"),
+    "route53": ("route53", "ROUTE_53"),
+    "servicequotas": ("service-quotas", "SERVICE_QUOTAS"),
 }
 
 
@@ -64,38 +39,64 @@ class Endpoint:
 
 
 def endpoint(service: str, region: str, environ: Mapping[str, str] = os.environ) -> Endpoint:
-    """The endpoint of a service (by its signing name): AWS_ENDPOINT_URL_<SERVICE>, AWS_ENDPOINT_URL, or the default."""
+    """The endpoint of a service (by its prefix): AWS_ENDPOINT_URL_<SERVICE>, AWS_ENDPOINT_URL, or the default."""
     if url := configured_url(service, environ):
         return parse_url(url)
     if not REGION.fullmatch(region):
         raise UsageError(f"{region!r} is not a region", hint="use a name such as eu-central-1")
-    where = _iam(region)[0] if service == "iam" else f"{service}.{region}"
-    return Endpoint(f"{where}.{suffix(region)}", 443, True)
+    return Endpoint(_published(service, region)["hostname"], 443, True)
+
+
+def signing_region(service: str, region: str) -> str:
+    """The region in signatures. IAM and Route 53 have one for a whole partition."""
+    return str(_published(service, region).get("credentialScope", {}).get("region", region))
 
 
 def suffix(region: str) -> str:
     """The domain of a region's partition."""
-    return next((each for begin, each in _SUFFIXES.items() if region.startswith(begin)), "amazonaws.com")
+    return str(_resolver().get_partition_dns_suffix(partition(region)))
 
 
 def partition(region: str) -> str:
     """The partition in a region's ARNs, after `arn:`."""
-    return next((each for begin, each in _PARTITIONS.items() if region.startswith(begin)), "aws")
+    from botocore.exceptions import UnknownRegionError
+
+    try:
+        return str(_resolver().get_partition_for_region(region))
+    except UnknownRegionError:
+        return "aws"
 
 
-def iam_region(region: str) -> str:
-    """The region in signatures of calls to IAM, for a region of the same partition."""
-    return _iam(region)[1]
+def model_of(service: str) -> str:
+    """botocore's name of a service."""
+    return _NAMES[service][0] if service in _NAMES else service
 
 
-def _iam(region: str) -> tuple[str, str]:
-    return next(each for begin, each in _IAM.items() if region.startswith(begin))
+@cache
+def loader() -> Any:
+    """Reads botocore's tables and models, once for all sessions of this process."""
+    from botocore.loaders import Loader
+
+    return Loader()
+
+
+@cache
+def _resolver() -> Any:
+    from botocore.regions import EndpointResolver
+
+    return EndpointResolver(loader().load_data("endpoints"))
+
+
+def _published(service: str, region: str) -> dict[str, Any]:
+    """A service's entry in the table. A region that is newer than the table gets the pattern of its partition."""
+    known = _resolver().construct_endpoint(service, region)
+    return dict(known or {"hostname": f"{service}.{region}.{suffix(region)}"})
 
 
 def configured_url(service: str, environ: Mapping[str, str] = os.environ) -> str:
     """The URL that the environment sets for a service; empty if it sets none."""
-    own = environ.get(f"AWS_ENDPOINT_URL_{_SHORT.get(service, service.upper())}")
-    return own or environ.get("AWS_ENDPOINT_URL") or ""
+    name = _NAMES[service][1] if service in _NAMES else service.upper()
+    return environ.get(f"AWS_ENDPOINT_URL_{name}") or environ.get("AWS_ENDPOINT_URL") or ""
 
 
 def parse_url(url: str) -> Endpoint:
@@ -112,7 +113,8 @@ def parse_url(url: str) -> Endpoint:
 
 def is_at_aws(url: str) -> bool:
     """Whether an endpoint is one of AWS's own, such as a VPC endpoint."""
-    return parse_url(url).host.endswith(tuple(f".{each}" for each in ("amazonaws.com", *_SUFFIXES.values())))
+    suffixes = map(_resolver().get_partition_dns_suffix, _resolver().get_available_partitions())
+    return parse_url(url).host.endswith(tuple(f".{each}" for each in suffixes))
 
 
 def endpoint_variables(environ: Mapping[str, str] = os.environ) -> dict[str, str]:
@@ -125,10 +127,8 @@ def default_region(environ: Mapping[str, str] = os.environ) -> str | None:
     return environ.get("AWS_REGION") or environ.get("AWS_DEFAULT_REGION") or None
 
 
-def configured_region(environ: Mapping[str, str] = os.environ) -> str:
+def configured_region() -> str:
     """The region that AWS's command line would use: from the environment, or else the profile; or us-east-1."""
-    if region := default_region(environ):
-        return region
-    from primetime.drivers.aws.profiles import Profiles  # imported late: avoids a circular import
+    from primetime.drivers.aws.credentials import profile_setting  # imported late: slow
 
-    return Profiles(environ).section(environ.get("AWS_PROFILE") or "default").get("region") or "us-east-1"
+    return default_region() or profile_setting("region") or "us-east-1"

@@ -5,20 +5,12 @@ from __future__ import annotations
 from libcloud.common.base import BaseDriver
 
 from primetime.drivers.aws.connection import AwsDriver
-from primetime.drivers.aws.json_protocol import DocumentConnection
-
-
-class QuotasConnection(DocumentConnection):
-    service_name = "servicequotas"
-    version = "2019-06-24"
-    target = "ServiceQuotasV20190624"
 
 
 class QuotasDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """Service Quotas of one region."""
 
     name = "AWS Service Quotas"
-    connectionCls = QuotasConnection
     service = "servicequotas"
 
     def quota(self, service_code: str, code: str) -> float:

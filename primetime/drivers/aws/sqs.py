@@ -11,16 +11,8 @@ from libcloud.common.base import BaseDriver
 
 from primetime.drivers.aws.connection import AwsDriver
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.json_protocol import DocumentConnection
 
 RETENTION_S = 14 * 86400  # the longest that SQS keeps a message
-
-
-class QueuesConnection(DocumentConnection):
-    service_name = "sqs"
-    version = "2012-11-05"
-    target = "AmazonSQS"
-    json = "1.0"
 
 
 @dataclass(frozen=True)
@@ -37,7 +29,6 @@ class QueuesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """SQS in one region. Queues are identified by their URLs."""
 
     name = "Amazon SQS"
-    connectionCls = QueuesConnection
     service = "sqs"
 
     def create_queue(
@@ -70,8 +61,8 @@ class QueuesDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
 
     def list_queues(self, prefix: str) -> list[str]:
         """URLs of queues with this prefix. The list may lag a minute behind creations and deletions."""
-        pages = self.connection.pages("ListQueues", QueueNamePrefix=prefix, MaxResults=1000)
-        return [url for page in pages for url in page.get("QueueUrls") or []]
+        answer = self.connection.invoke("ListQueues", QueueNamePrefix=prefix, MaxResults=1000)
+        return list(answer.get("QueueUrls") or [])
 
     def attributes(self, url: str) -> dict[str, str]:
         """All attributes of a queue, named as in SQS."""

@@ -10,22 +10,15 @@ from typing import Any
 from libcloud.common.base import BaseDriver
 
 from primetime.core.errors import UsageError
-from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws import parameters
 from primetime.drivers.aws.connection import AwsDriver
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.json_protocol import DocumentConnection
 
 DELETED_AT_ONCE = 10
 SECURE = "SecureString"
 TIER = "Intelligent-Tiering"  # the free tier up to 4 KB, and the advanced one for longer values
 MAX_BYTES = 8192
 KEPT_VERSIONS = 100  # of a parameter; a further one replaces the oldest
-
-
-class ParametersConnection(DocumentConnection):
-    service_name = "ssm"
-    version = "2014-11-06"
-    target = "AmazonSSM"
 
 
 @dataclass(frozen=True)
@@ -39,7 +32,7 @@ class Parameter:
 
 
 def _parameter(plain: Mapping[str, Any]) -> Parameter:
-    changed = datetime.fromtimestamp(float(plain["LastModifiedDate"]), UTC)
+    changed = plain["LastModifiedDate"].astimezone(UTC)
     return Parameter(plain["Name"], changed, int(plain.get("Version", 1)), plain.get("Type", ""))
 
 
@@ -47,17 +40,13 @@ class ParametersDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
     """Systems Manager's parameters in one region."""
 
     name = "AWS Systems Manager Parameter Store"
-    connectionCls = ParametersConnection
     service = "ssm"
 
     def list_parameters(self, path: str) -> list[Parameter]:
         """Parameters under a path, without their values."""
         filters = [{"Key": "Path", "Option": "Recursive", "Values": [path.rstrip("/")]}]
-        return [
-            _parameter(each)
-            for page in self.connection.pages("DescribeParameters", ParameterFilters=filters)
-            for each in page.get("Parameters") or []
-        ]
+        answer = self.connection.invoke("DescribeParameters", ParameterFilters=filters)
+        return [_parameter(each) for each in answer.get("Parameters") or []]
 
     def get_parameter(self, name: str) -> str | None:
         """The value of a parameter; None if there is none of this name."""
@@ -77,7 +66,7 @@ class ParametersDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
         """Store a SecureString with the account's default key. AlreadyExists if it exists, unless `replace`."""
         if (size := len(value.encode())) > MAX_BYTES:
             raise UsageError(f"{name} has {size:,} bytes, and AWS stores at most {MAX_BYTES:,}", hint="shorten it")
-        marks = None if replace else query_protocol.tags(tags)  # AWS accepts tags only at the creation
+        marks = None if replace else parameters.tags(tags)  # AWS accepts tags only at the creation
         self.connection.invoke(
             "PutParameter", Name=name, Value=value, Type=SECURE, Overwrite=replace, Tags=marks, Tier=TIER
         )

@@ -69,7 +69,7 @@ def topology(services: Aws, scale: Scale, controllers: Sequence[str], dns: str) 
     if dns:
         data["dns"] = dns
         data["settings"] |= {"collector_acme_dns": "route53", "collector_acme_directory": TEST_ISSUER}
-    if not (services.ec2.connection.invoke("GetEbsDefaultKmsKeyId").get("kmsKeyId") or "").endswith(AWS_EBS_KEY):
+    if not (services.ec2.connection.invoke("GetEbsDefaultKmsKeyId").get("KmsKeyId") or "").endswith(AWS_EBS_KEY):
         data["ebs_key"] = AWS_EBS_KEY  # the policy of a company's key does not know the temporary roles
     return data
 
@@ -85,9 +85,9 @@ def _zones(services: Aws, groups: dict[str, Any]) -> list[str]:
     answer = services.ec2.connection.invoke(
         "DescribeInstanceTypeOfferings",
         LocationType="availability-zone",
-        Filter=ec2_filters({"instance-type": sorted(sizes)}),
+        Filters=ec2_filters({"instance-type": sorted(sizes)}),
     )
-    offers = {(offer["instanceType"], offer["location"]) for offer in answer.get("instanceTypeOfferingSet") or []}
+    offers = {(offer["InstanceType"], offer["Location"]) for offer in answer.get("InstanceTypeOfferings") or []}
     region = services.ec2.region_name
     zones = {zone for _, zone in offers if zone[:-1] == region}
     for size in sizes:

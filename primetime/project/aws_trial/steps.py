@@ -152,7 +152,7 @@ def lose_member(trial: Trial) -> None:
     sent = _rehearse(
         trial, "--show", SHOW, "--updates", 100 * connections, "--connections", connections, "--wait", "30s"
     )
-    trial.services.ec2.connection.invoke("TerminateInstances", InstanceId=[lost.id])
+    trial.services.ec2.connection.invoke("TerminateInstances", InstanceIds=[lost.id])
     _require(sent["missing"], "the terminated member had no unshipped events")
     _await_collectors(trial, lost.id)
 

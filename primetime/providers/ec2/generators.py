@@ -22,7 +22,7 @@ from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
 from primetime.core.waiting import attempts, wait_while
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
 from primetime.inventory.model import Inventory
 from primetime.providers.ec2.boot.base_images import choose_base_images
@@ -110,9 +110,9 @@ def _build_request(context: StepContext, group: CloudGroup) -> dict[str, Any]:
     return {
         "LaunchTemplate": {"LaunchTemplateId": context.id_of("template", group.name), "Version": "$Latest"},
         "ImageId": image,
-        "BlockDeviceMapping": [{"DeviceName": SPOOL_DEVICE, "NoDevice": ""}] if group.spool_gb else None,
+        "BlockDeviceMappings": [{"DeviceName": SPOOL_DEVICE, "NoDevice": ""}] if group.spool_gb else None,
         "InstanceInitiatedShutdownBehavior": "terminate",
-        "UserData": base64.b64encode(user_data.encode()).decode(),
+        "UserData": user_data,
         **tagged("instance", {**tags, GENERATOR: context.topology.name}),
     }
 
@@ -125,9 +125,9 @@ def _wait_until_ready(
         waiting = [name for name in waiting if not services.read(topology.name, ec2_names.host_key(group.name, name))]
         instances = _describe_instances(services, topology.name)
         listed = [name for name in launched if name in instances]
-        ended = [name for name in listed if instances[name]["instanceState"]["name"] not in ALIVE]
+        ended = [name for name in listed if instances[name]["State"]["Name"] not in ALIVE]
         if ended:
-            reason = (instances[ended[0]].get("stateReason") or {}).get("message") or "EC2 gives no reason"
+            reason = (instances[ended[0]].get("StateReason") or {}).get("Message") or "EC2 gives no reason"
             raise PrimetimeError(f"generator {ended[0]} was terminated: {reason}", hint="run the command again")
         late = waiting or [name for name in launched if name not in instances]
         if not late:
@@ -139,13 +139,13 @@ def _wait_until_ready(
 
 
 def _parse_machine(description: Mapping[str, Any], group: CloudGroup) -> Machine:
-    instance = description["instanceId"]
+    instance = description["InstanceId"]
     return Machine(
         instance,
         f"generator-{instance}",
         group.name,
-        description["privateIpAddress"],
-        description.get("ipAddress") or "",
+        description["PrivateIpAddress"],
+        description.get("PublicIpAddress") or "",
     )
 
 
@@ -163,14 +163,14 @@ def _write_ssh_config(services: Aws, inventory: Inventory, generators: Sequence[
 
 
 def _describe_instances(services: Aws, topology: str) -> dict[str, Mapping[str, Any]]:
-    answer = services.ec2.connection.invoke("DescribeInstances", Filter=ec2_filters({f"tag:{GENERATOR}": topology}))
-    return {each["instanceId"]: each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]}
+    answer = services.ec2.connection.invoke("DescribeInstances", Filters=ec2_filters({f"tag:{GENERATOR}": topology}))
+    return {each["InstanceId"]: each for one in answer.get("Reservations") or [] for each in one["Instances"]}
 
 
 def existing(services: Aws, topology: str) -> dict[str, str]:
     """Id → instance type of the generators that are not terminated yet."""
     found = _describe_instances(services, topology).items()
-    return {key: each["instanceType"] for key, each in found if each["instanceState"]["name"] != "terminated"}
+    return {key: each["InstanceType"] for key, each in found if each["State"]["Name"] != "terminated"}
 
 
 def terminate(services: Aws, topology: str, progress: Progress, launched: Sequence[str] = ()) -> list[str]:
@@ -178,7 +178,7 @@ def terminate(services: Aws, topology: str, progress: Progress, launched: Sequen
     every = sorted({*launched, *existing(services, topology)})
     if every:
         progress(f"remove generators {', '.join(every)}")
-        call = partial(services.ec2.connection.invoke, "TerminateInstances", InstanceId=every)
+        call = partial(services.ec2.connection.invoke, "TerminateInstances", InstanceIds=every)
         retry_until_visible(call, progress, "generators", is_delay)
     return every
 

@@ -21,7 +21,7 @@ from primetime.core.processes.subprocesses import is_running
 from primetime.core.records import identity
 from primetime.drivers.aws.ec2 import Ec2Driver, LaunchTemplate
 from primetime.drivers.aws.errors import AlreadyExists
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.providers.ec2.resources.deletion import delete_unless_gone
 
 TAG, UNTIL = "primetime:lock", "primetime:until"
@@ -43,7 +43,7 @@ def locked(
     taken, done = _acquire(ec2, topology, command, clock, kind), threading.Event()
 
     def renew() -> None:
-        ec2.connection.invoke("CreateTags", ResourceId=[taken.id], Tag=tags({UNTIL: _until(clock)}))
+        ec2.connection.invoke("CreateTags", Resources=[taken.id], Tags=tags({UNTIL: _until(clock)}))
 
     def keep() -> None:
         while not done.wait(RENEWED_S):

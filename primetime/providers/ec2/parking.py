@@ -174,7 +174,7 @@ def stop_nodes(services: Aws, topology: Topology, progress: Progress) -> None:
         nodes = of_kind(find(services, topology.name), "node")
         running = [node.id for node in nodes if node.extra == "running"]
         if running:
-            services.ec2.connection.invoke("StopInstances", InstanceId=running)
+            services.ec2.connection.invoke("StopInstances", InstanceIds=running)
         names = ", ".join(node.name for node in nodes if node.extra != "stopped")
         return names and f"EC2 has not stopped {names} yet"
 

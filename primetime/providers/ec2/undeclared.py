@@ -208,7 +208,7 @@ def _node_spec(services: Aws, topology: Topology, found: Mapping[Key, ExistingRe
             return node
     template = found.get(("template", _group_name(name)))
     data = services.ec2.ex_get_launch_template_data(template.extra) if template else {}
-    selectors = user_data.parse_settings(data.get("userData") or "").get("groups", ())
+    selectors = user_data.parse_settings(data.get("UserData") or "").get("groups", ())
     groups = [selector for selector in selectors if "@" not in selector]
     if not groups:
         hint = f"declare it again, run {topology.command('up', '--yes')}, and then remove it"

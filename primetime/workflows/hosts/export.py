@@ -30,7 +30,7 @@ def cloudformation(topology: Topology) -> Exported:
 def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_divided: bool) -> Exported:
     """The IAM policy for operators or demos. A missing `account` comes from STS, which needs no permission."""
     from primetime.drivers.aws import regions
-    from primetime.drivers.aws.credentials import NoCredentials
+    from primetime.drivers.aws.errors import NoCredentials
     from primetime.drivers.aws.iam import Account, StsDriver
     from primetime.providers.ec2.demo import policy as of_demos
     from primetime.providers.ec2.policies import key_policy

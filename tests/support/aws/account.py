@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from botocore.credentials import Credentials
 from moto.core import DEFAULT_ACCOUNT_ID
 
 from primetime.core.paths import REPO
-from primetime.drivers.aws import connection
-from primetime.drivers.aws.credentials import Credentials, fixed
+from primetime.drivers.aws import credentials
 from primetime.drivers.aws.errors import AlreadyExists
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.boot import config_bundle
@@ -79,7 +79,7 @@ class StrictAccount:
         return topology
 
     def as_user(self, key: str) -> Aws:
-        self.patch.setattr(connection, "shared", lambda: fixed(Credentials(key, "secret")))
+        self.patch.setattr(credentials, "shared", lambda: Credentials(key, "secret"))
         return aws(REGION)
 
     def as_instance(self, topology: Topology, group: str) -> tuple[Aws, str]:

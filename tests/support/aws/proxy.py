@@ -82,9 +82,7 @@ class Proxy:
         fault = self.faults(action)
         self.seen.append((action, fault))
         if fault == THROTTLED:
-            signed = request.headers["Authorization"]
-            error = ec2_error("RequestLimitExceeded") if "/ec2/" in signed else query_error("Throttling")
-            self._answer(request, 503 if "/ec2/" in signed or "/s3/" in signed else 400, error.encode())
+            self._answer(request, *_throttled(request))
         elif fault == RESET:
             self._drop(request)
         else:
@@ -140,6 +138,18 @@ class Proxy:
     def _drop(self, request: BaseHTTPRequestHandler) -> None:
         request.close_connection = True
         request.connection.shutdown(socket.SHUT_RDWR)
+
+
+def _throttled(request: BaseHTTPRequestHandler) -> Answer:
+    """The refusal in the protocol of the call."""
+    service = _scope(request)[3]
+    if request.headers["X-Amz-Target"]:
+        return 400, json.dumps({"__type": "ThrottlingException", "message": "Rate exceeded"}).encode()
+    if service == "ec2":
+        return 503, ec2_error("RequestLimitExceeded").encode()
+    if service == "s3":
+        return 503, b"<Error><Code>SlowDown</Code><Message>Please reduce your request rate.</Message></Error>"
+    return 400, query_error("Throttling").encode()
 
 
 def _parse_request(request: BaseHTTPRequestHandler, body: bytes) -> tuple[str, dict[str, str]]:

@@ -43,7 +43,7 @@ def lose(services: Aws, instance: str) -> None:
     services.ec2.connection.invoke(
         "ModifyInstanceAttribute", InstanceId=instance, DisableApiTermination={"Value": False}
     )
-    services.ec2.connection.invoke("TerminateInstances", InstanceId=[instance])
+    services.ec2.connection.invoke("TerminateInstances", InstanceIds=[instance])
 
 
 class Crash(BaseException):
@@ -52,18 +52,18 @@ class Crash(BaseException):
 
 def crashing(monkeypatch: pytest.MonkeyPatch, call: int, sent: bool) -> None:
     """Die at the `call`th call: before it is sent, or when it was carried out and its answer is on the way."""
-    once, made = AwsConnection._once, [0]
+    once, made = AwsConnection._perform, [0]
 
-    def dying(self: Any, asked: dict[str, Any]) -> Any:
+    def dying(self: Any, action: str, *more: Any, **options: Any) -> Any:
         made[0] += 1
         if made[0] == call and not sent:
             raise Crash
-        answer = once(self, asked) if made[0] <= call else None
+        answer = once(self, action, *more, **options) if made[0] <= call else None
         if made[0] >= call:
             raise Crash  # a dead process makes no further calls
         return answer
 
-    monkeypatch.setattr(AwsConnection, "_once", dying)
+    monkeypatch.setattr(AwsConnection, "_perform", dying)
 
 
 def count_writes(actions: list[str]) -> int:
@@ -75,17 +75,17 @@ def die_after_write(number: int, command: Callable[[], object]) -> None:
 
     Dying anywhere before the next such call leaves the same state, so this covers all moments.
     """
-    once, made = AwsConnection._once, []
+    once, made = AwsConnection._perform, []
 
-    def dying(self: Any, asked: dict[str, Any]) -> Any:
+    def dying(self: Any, action: str, *more: Any, **options: Any) -> Any:
         if count_writes(made) < number:
-            made.append(asked["Action"])
-            answer = once(self, asked)
+            made.append(action)
+            answer = once(self, action, *more, **options)
             if count_writes(made) < number:
                 return answer
         raise Crash
 
-    with mock.patch.object(AwsConnection, "_once", dying), suppress(Crash):
+    with mock.patch.object(AwsConnection, "_perform", dying), suppress(Crash):
         command()
 
 

@@ -406,7 +406,7 @@ VERBS = [
         (TEMPLATE,),
         "DescribeLaunchTemplateVersions",
         {"LaunchTemplateVersion.1": "$Latest"},
-        is_({"imageId": "ami-1", "instanceType": "c6i.large"}),
+        is_({"ImageId": "ami-1", "InstanceType": "c6i.large"}),
     ),
     ec2("ex_delete_launch_template", (TEMPLATE,), "DeleteLaunchTemplate", {"LaunchTemplateId": "lt-1"}, is_(True)),
     volumes(

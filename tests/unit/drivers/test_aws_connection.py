@@ -1,19 +1,21 @@
 """Calls to AWS end with an answer or one clear error: signatures, retries, pages and refusals."""
 
+import time
 from email.utils import formatdate
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 import requests
 
 from primetime.core.errors import UsageError
-from primetime.drivers.aws import errors
+from primetime.drivers.aws import client, errors
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
-from primetime.drivers.aws.connection import repeatable
 from primetime.drivers.aws.ec2 import Ec2Driver
-from primetime.drivers.aws.query_protocol import parameters
 from primetime.drivers.aws.regions import endpoint
-from primetime.drivers.aws.signing import Signer
+from primetime.drivers.aws.ssm_parameters import ParametersDriver
+from tests.support.aws.pauses import pause_with
 from tests.support.aws.wire import Wire, ec2_error, query_error
 
 BROKEN = requests.ConnectionError("reset by peer")
@@ -24,33 +26,29 @@ def wire() -> Wire:
     return Wire()
 
 
-@pytest.fixture
-def slept() -> list[float]:
-    return []
+@pytest.fixture(autouse=True)
+def slept(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """The pauses between attempts, which only move the clock."""
+    pauses = list[float]()
+    pause_with(monkeypatch, pauses.append)
+    monkeypatch.setattr(client, "time", SimpleNamespace(monotonic=lambda: sum(pauses)))
+    return pauses
 
 
 @pytest.fixture
-def ec2(wire: Wire, slept: list[float]) -> Any:
-    return patient(wire.behind(Ec2Driver("key", "secret", region="eu-central-1", token="session")), slept)
+def ec2(wire: Wire) -> Any:
+    return wire.behind(Ec2Driver("key", "secret", region="eu-central-1", token="session"))
 
 
 @pytest.fixture
-def scaling(wire: Wire, slept: list[float]) -> Any:
-    return patient(wire.behind(AutoScalingDriver("key", "secret", region="eu-central-1")), slept)
-
-
-def patient(driver: Any, slept: list[float]) -> Any:
-    """With a clock that its own waiting moves, and the longest waits that it may draw."""
-    driver.connection.clock = lambda: sum(slept)
-    driver.connection.sleep = slept.append
-    driver.connection.jitter = lambda least, most: most
-    return driver
+def scaling(wire: Wire) -> Any:
+    return wire.behind(AutoScalingDriver("key", "secret", region="eu-central-1"))
 
 
 def test_only_headers_that_proxies_do_not_change_are_signed(ec2: Any, wire: Wire) -> None:
     ec2.list_nodes()
     signed = wire.headers[0]["Authorization"].partition("SignedHeaders=")[2].partition(",")[0]
-    assert signed == "content-type;host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
+    assert signed == "content-type;host;x-amz-date;x-amz-security-token"
 
 
 def test_a_call_is_a_post_that_carries_its_version(ec2: Any, wire: Wire) -> None:
@@ -62,17 +60,17 @@ def test_libcloud_s_list_method_reads_every_page(ec2: Any) -> None:
     assert [node.name for node in ec2.list_nodes()] == ["store-1", "store-2"]
 
 
-def test_a_throttled_call_waits_longer_each_time_and_gets_its_answer(ec2: Any, wire: Wire, slept: list[float]) -> None:
+def test_a_throttled_call_waits_and_gets_its_answer(ec2: Any, wire: Wire, slept: list[float]) -> None:
     wire.first = [(503, ec2_error("RequestLimitExceeded"))] * 3
     assert len(ec2.list_nodes()) == 2
-    assert slept == [0.2, 0.4, 0.8]
+    assert len(slept) == 3
 
 
 def test_a_storm_of_throttling_ends_at_the_deadline(ec2: Any, wire: Wire, slept: list[float]) -> None:
     wire.first = [(503, ec2_error("RequestLimitExceeded"))] * 1000
     with pytest.raises(errors.Throttled, match="run the command again in a minute"):
         ec2.list_nodes()
-    assert 50 < sum(slept) <= 60
+    assert sum(slept[:-1]) < 60 <= sum(slept)
 
 
 def test_a_read_is_repeated_when_the_connection_breaks(ec2: Any, wire: Wire) -> None:
@@ -96,18 +94,53 @@ def test_a_client_token_makes_repeating_safe(ec2: Any, wire: Wire) -> None:
     assert [sent["ClientToken"] for sent in wire.sent] == ["once", "once"]
 
 
+@pytest.mark.parametrize("fault", [BROKEN, (500, ec2_error("InternalError"))], ids=["broken", "internal"])
 @pytest.mark.parametrize(
-    ("action", "safe"),
+    ("call", "is_retried"),
     [
-        ({"Action": "CreateVpc"}, False),
-        ({"Action": "RunInstances"}, False),
-        ({"Action": "RunInstances", "ClientToken": "t"}, True),
-        ({"Action": "DeleteVpc"}, True),
-        ({"Action": "PutLifecycleHook"}, True),
+        (lambda ec2: ec2.invoke("CreateVpc", CidrBlock="10.40.0.0/16"), False),
+        (lambda ec2: ec2.request("/", {"Action": "RunInstances", "MinCount": 1, "MaxCount": 1}), False),
+        (lambda ec2: ec2.request("/", {"Action": "CreateRouteTable", "VpcId": "vpc-1", "ClientToken": "t"}), True),
+        (lambda ec2: ec2.invoke("RunInstances", MinCount=1, MaxCount=1), True),  # botocore adds a token
+        (lambda ec2: ec2.invoke("DeleteVpc", VpcId="vpc-1"), True),
     ],
 )
-def test_a_call_that_sets_a_state_is_retried(action: dict[str, str], safe: bool) -> None:
-    assert repeatable(action) is safe
+def test_only_a_creation_without_a_token_is_not_retried(
+    call: Any, is_retried: bool, fault: Any, ec2: Any, wire: Wire
+) -> None:
+    wire.first = [fault, (400, ec2_error("Second"))]
+    with pytest.raises(errors.AwsError) as caught:
+        call(ec2.connection)
+    assert (caught.value.code == "Second") is is_retried
+    assert wire.sent == [wire.sent[0]] * (1 + is_retried)
+
+
+@pytest.mark.parametrize("code", ["RequestLimitExceeded", "ConcurrentModification"])
+def test_a_creation_that_aws_has_put_off_is_retried(code: str, ec2: Any, wire: Wire) -> None:
+    wire.first = [(400, ec2_error(code)), (200, "<R><vpc><vpcId>vpc-1</vpcId></vpc></R>")]
+    assert ec2.connection.invoke("CreateVpc", CidrBlock="10.40.0.0/16") == {"Vpc": {"VpcId": "vpc-1"}}
+
+
+def test_a_parameter_that_aws_does_not_know_is_not_sent(ec2: Any, wire: Wire) -> None:
+    with pytest.raises(UsageError, match=r'ec2:DescribeVpcs: .*Unknown parameter in input: "Filter"'):
+        ec2.connection.invoke("DescribeVpcs", Filter=[{"Name": "n"}])
+    assert wire.sent == []
+
+
+@pytest.mark.parametrize("page", ["<!DOCTYPE html><html><p>Log in</p></html>", "Log in"])
+def test_a_login_page_is_not_taken_for_an_empty_list(page: str, wire: Wire, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.support.aws.wire.request_problems", lambda *_: [])  # it knows no JSON
+    wire.first = [(200, page)]
+    with pytest.raises(errors.NotAws, match="Log in"):
+        wire.behind(ParametersDriver("key", "secret", region="eu-central-1")).list_parameters("/a")
+
+
+def test_each_attempt_is_logged(ec2: Any, wire: Wire, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PRIMETIME_AWS_CALLS", str(tmp_path / "calls"))
+    wire.first = [(503, ec2_error("RequestLimitExceeded"))]
+    ec2.ex_list_launch_templates()
+    action = "ec2:DescribeLaunchTemplates"
+    assert (tmp_path / "calls").read_text() == f"{action}\t0\tRequestLimitExceeded\n{action}\t1\t\n"
 
 
 @pytest.mark.parametrize(
@@ -184,21 +217,11 @@ def test_an_html_page_of_a_proxy_is_a_clear_error(scaling: Any, wire: Wire) -> N
         scaling.list_auto_scale_groups()
 
 
-def test_a_wrong_clock_is_reported_instead_of_the_credentials(
-    ec2: Any, wire: Wire, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    now = 1_795_600_000.0
-    monkeypatch.setattr(Signer, "clock", staticmethod(lambda: now + 600))
-    wire.date = formatdate(now, usegmt=True)
+def test_a_wrong_clock_is_reported_instead_of_the_credentials(ec2: Any, wire: Wire) -> None:
+    wire.date = formatdate(time.time() - 600, usegmt=True)
     wire.first = [(403, ec2_error("AuthFailure"))]
     with pytest.raises(errors.ClockWrong, match="10 minutes ahead of AWS's: set this machine's clock"):
         ec2.list_nodes()
-
-
-def test_lists_have_the_format_of_each_service() -> None:
-    values = {"A": [{"B": True}, {"B": None}], "C": 1}
-    assert parameters(values) == {"A.1.B": "true", "C": "1"}
-    assert parameters(values, "member") == {"A.member.1.B": "true", "C": "1"}
 
 
 @pytest.mark.parametrize(
@@ -206,6 +229,7 @@ def test_lists_have_the_format_of_each_service() -> None:
     [
         ("eu-central-1", "ec2.eu-central-1.amazonaws.com"),
         ("mx-central-1", "ec2.mx-central-1.amazonaws.com"),  # not in libcloud's table
+        ("eu-east-7", "ec2.eu-east-7.amazonaws.com"),  # nor in botocore's
         ("cn-north-1", "ec2.cn-north-1.amazonaws.com.cn"),
         ("us-gov-west-1", "ec2.us-gov-west-1.amazonaws.com"),
         ("us-isob-east-1", "ec2.us-isob-east-1.sc2s.sgov.gov"),

@@ -2,6 +2,7 @@
 
 import json
 import threading
+import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -11,8 +12,9 @@ from typing import Any, ClassVar
 import pytest
 
 from primetime.core.errors import PrimetimeError, UsageError
-from primetime.drivers.aws.credentials import Credentials, CredentialSource, find
+from primetime.drivers.aws import credentials
 from tests.support.aws.isolation import NO_METADATA
+from tests.support.aws.logins import find_in
 
 KEYS = {"AWS_ACCESS_KEY_ID": "AKENV", "AWS_SECRET_ACCESS_KEY": "s"}
 
@@ -41,27 +43,40 @@ def home(tmp_path: Path) -> Path:
 def test_the_environment_has_priority_over_a_profile(
     environ: dict[str, str], key: str, token: str | None, home: Path
 ) -> None:
-    found = find({**NO_METADATA, "HOME": str(home), **environ}).current()
+    found = find_in({**NO_METADATA, "HOME": str(home), **environ}).get_frozen_credentials()
     assert (found.access_key, found.token) == (key, token)
 
 
 def test_an_incomplete_key_is_reported() -> None:
     with pytest.raises(UsageError, match="AWS_SECRET_ACCESS_KEY is missing"):
-        find({**NO_METADATA, "AWS_ACCESS_KEY_ID": "AK"})
+        find_in({**NO_METADATA, "AWS_ACCESS_KEY_ID": "AK"})
 
 
 def test_a_missing_profile_is_reported_with_the_searched_files(home: Path) -> None:
     with pytest.raises(UsageError, match=r"profile nope has no credentials: .*/\.aws/credentials"):
-        find({**NO_METADATA, "HOME": str(home), "AWS_PROFILE": "nope"})
+        find_in({**NO_METADATA, "HOME": str(home), "AWS_PROFILE": "nope"})
 
 
 def test_missing_credentials_are_reported_with_all_sources(tmp_path: Path) -> None:
     with pytest.raises(PrimetimeError, match="No AWS credentials: set AWS_ACCESS_KEY_ID"):
-        find({"HOME": str(tmp_path), **NO_METADATA})
+        find_in({"HOME": str(tmp_path), **NO_METADATA})
 
 
-def test_credentials_are_never_printed() -> None:
-    assert "hush" not in repr(Credentials("hush", "hush", "hush"))
+def test_keys_in_the_environment_need_no_profile(home: Path) -> None:
+    assert find_in({**NO_METADATA, **KEYS, "HOME": str(home), "AWS_PROFILE": "nope"}).access_key == "AKENV"
+
+
+def test_a_temporary_key_is_read_again_from_its_file(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(credentials, "REREAD_S", -1)
+    found, file = find_in({**NO_METADATA, "HOME": str(home), "AWS_PROFILE": "show"}), home / ".aws" / "credentials"
+    file.write_text(file.read_text().replace("AKSHOW", "AKNEXT"))
+    assert found.get_frozen_credentials().access_key == "AKNEXT"
+
+
+def test_a_broken_file_is_named(home: Path) -> None:
+    (home / ".aws" / "config").write_text("no section")
+    with pytest.raises(UsageError, match=r"\.aws/config cannot be read"):
+        find_in({**NO_METADATA, "HOME": str(home)})
 
 
 class Metadata(BaseHTTPRequestHandler):
@@ -77,6 +92,8 @@ class Metadata(BaseHTTPRequestHandler):
             self._answer(None)
         elif self.path.endswith("/security-credentials/"):
             self._answer("collector")
+        elif not self.given:
+            self._answer(None)
         else:
             expires = datetime.fromtimestamp(self.given.pop(0), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
             keys = {"AccessKeyId": f"AK{len(self.given)}", "SecretAccessKey": "s", "Token": "t", "Expiration": expires}
@@ -100,26 +117,24 @@ def metadata() -> Iterator[str]:
     server.server_close()
 
 
-def of_role(metadata: str, home: Path, now: list[float]) -> CredentialSource:
-    return find({"HOME": str(home / "none"), "AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata}, lambda: now[0])
+def of_role(metadata: str, home: Path, *lifetimes_s: float) -> Any:
+    """Behind a proxy that does not exist, and must not be asked."""
+    Metadata.given = [time.time() + each for each in lifetimes_s]
+    environ = {"HOME": str(home), "AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata, "http_proxy": "http://127.0.0.1:0"}
+    return find_in(environ)
 
 
-def test_a_role_s_credentials_are_renewed_before_they_expire(metadata: str, tmp_path: Path) -> None:
-    now = [1000.0]
-    Metadata.given = [now[0] + 3600, now[0] + 7200]
-    source = of_role(metadata, tmp_path, now)
-    first = source.current()
-    now[0] += 3000
-    assert source.current() is first
-    now[0] += 400
-    assert source.current().expires == 1000 + 7200
+def test_a_role_s_credentials_are_renewed_before_they_expire(metadata: str, tmp_path: Path, later: Any) -> None:
+    found = of_role(metadata, tmp_path, 3600, 7200)
+    later(2000)
+    assert found.get_frozen_credentials().access_key == "AK1"
+    later(3400)
+    assert found.get_frozen_credentials().access_key == "AK0"
 
 
-def test_a_silent_metadata_service_is_no_error_while_credentials_are_valid(metadata: str, tmp_path: Path) -> None:
-    now = [1000.0]
-    Metadata.given = [now[0] + 3600]
-    source = of_role(metadata, tmp_path, now)
-    first = source.current()
-    Metadata.given = []
-    now[0] += 3400
-    assert source.current() is first
+def test_a_silent_metadata_service_is_no_error_while_credentials_are_valid(
+    metadata: str, tmp_path: Path, later: Any
+) -> None:
+    found = of_role(metadata, tmp_path, 3600)
+    later(3400)
+    assert found.get_frozen_credentials().access_key == "AK0"

@@ -134,5 +134,5 @@ def test_half_a_key_never_selects_other_credentials(other_account, key, secret, 
 
 @pytest.mark.parametrize("given", [{}, {"key": "", "secret": ""}, {"token": "session"}])
 def test_empty_credentials_select_the_environment_with_a_warning(other_account, caplog, given):
-    assert Ec2Driver(region="eu-central-1", **given).credentials.current().access_key == "other"
+    assert Ec2Driver(region="eu-central-1", **given).credentials.access_key == "other"
     assert ("uses the environment" in caplog.text) == bool(given)

@@ -19,8 +19,8 @@ import pytest
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import REPO
 from primetime.drivers.aws import credentials
-from primetime.drivers.aws.credentials import find
 from tests.support.aws.isolation import NO_METADATA
+from tests.support.aws.logins import find_in
 
 pytestmark = pytest.mark.release
 
@@ -129,7 +129,9 @@ def aws() -> Iterator[Aws]:
 
 
 @pytest.fixture
-def environ(aws: Aws, tmp_path: Path) -> dict[str, str]:
+def environ(aws: Aws, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+    for reader in ("credentials.SSOProvider", "tokens.SSOTokenProvider"):  # they read HOME at their import
+        monkeypatch.setattr(f"botocore.{reader}._SSO_TOKEN_CACHE_DIR", str(tmp_path / ".aws" / "sso" / "cache"))
     (tmp_path / ".aws" / "sso" / "cache").mkdir(parents=True)
     (tmp_path / "token").write_text("a-token")
     (tmp_path / "tool").write_text(f"cat {tmp_path / 'said'}")
@@ -151,42 +153,44 @@ def test_an_sso_session_gives_a_role_s_credentials_and_is_renewed_before_it_ends
     environ: dict[str, str], aws: Aws
 ) -> None:
     log_in(environ, 3600)
-    assert find({**environ, "AWS_PROFILE": "sso"}).current().token == "t"
+    assert find_in({**environ, "AWS_PROFILE": "sso"}).get_frozen_credentials().token == "t"
     assert aws.asked[-1][1]["token"] == "first"
     path = log_in(
         environ, 60, refreshToken="r1", clientId="c", clientSecret="s", registrationExpiresAt="2999-01-01T00:00:00Z"
     )
-    find({**environ, "AWS_PROFILE": "sso"}).current()
+    find_in({**environ, "AWS_PROFILE": "sso"}).get_frozen_credentials()
     assert aws.asked[-1][1]["token"] == "renewed"
     assert json.loads(path.read_text())["refreshToken"] == "r2"
 
 
 def test_an_expired_sso_session_is_reported_with_the_login_command(environ: dict[str, str]) -> None:
     with pytest.raises(PrimetimeError, match=r"profile sso .* does not exist: aws sso login --profile sso"):
-        find({**environ, "AWS_PROFILE": "sso"})
+        find_in({**environ, "AWS_PROFILE": "sso"})
     log_in(environ, -60)
     with pytest.raises(PrimetimeError, match=r"profile sso .* has expired.*: aws sso login --profile sso"):
-        find({**environ, "AWS_PROFILE": "sso"})
+        find_in({**environ, "AWS_PROFILE": "sso"})
 
 
-def test_a_role_is_assumed_with_its_source_and_renewed(environ: dict[str, str], aws: Aws) -> None:
-    now = [time.time()]
-    source = find({**environ, "AWS_PROFILE": "show"}, lambda: now[0])
-    first = source.current()
+def test_a_role_is_assumed_with_its_source_and_renewed(environ: dict[str, str], aws: Aws, later: Any) -> None:
+    source = find_in({**environ, "AWS_PROFILE": "show"})
+    first = source.get_frozen_credentials()
     action, asked = aws.asked[-1]
     assert (action, asked["ExternalId"]) == ("AssumeRole", "ext") and "Credential=AKBASE/" in asked["auth"]
     assert asked["RoleSessionName"] == "primetime"
-    now[0] += 3000
-    assert source.current() is first
-    now[0] += 500
-    assert source.current().access_key != first.access_key
+    later(2000)
+    assert source.get_frozen_credentials() == first
+    later(3400)
+    assert source.get_frozen_credentials().access_key != first.access_key
 
 
 @pytest.mark.parametrize("by", ["environment", "profile"])
 def test_a_web_identity_token_works_without_a_key(by: str, environ: dict[str, str], aws: Aws) -> None:
     role = {"AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/job"}
     own = {"AWS_WEB_IDENTITY_TOKEN_FILE": str(Path(environ["HOME"], "token")), **role}
-    assert find({**environ, **(own if by == "environment" else {"AWS_PROFILE": "job"})}).current().token == "t"
+    assert (
+        find_in({**environ, **(own if by == "environment" else {"AWS_PROFILE": "job"})}).get_frozen_credentials().token
+        == "t"
+    )
     action, asked = aws.asked[-1]
     assert (action, asked["WebIdentityToken"], asked["auth"]) == ("AssumeRoleWithWebIdentity", "a-token", "")
     assert asked["RoleSessionName"] == "primetime"
@@ -195,14 +199,14 @@ def test_a_web_identity_token_works_without_a_key(by: str, environ: dict[str, st
 def test_a_refused_token_is_reported_with_its_file(environ: dict[str, str], aws: Aws) -> None:
     aws.refuses = True
     with pytest.raises(PrimetimeError, match=r"The token is not valid: check .* the token in .*/token has not"):
-        find({**environ, "AWS_PROFILE": "job"}).current()
+        find_in({**environ, "AWS_PROFILE": "job"}).get_frozen_credentials()
 
 
 def test_a_program_of_the_user_s_gives_credentials(environ: dict[str, str], tmp_path: Path) -> None:
-    assert find({**environ, "AWS_PROFILE": "tool"}).current().access_key == "AKTOOL"
+    assert find_in({**environ, "AWS_PROFILE": "tool"}).get_frozen_credentials().access_key == "AKTOOL"
     (tmp_path / "tool").write_text("echo no session >&2; exit 3")
     with pytest.raises(PrimetimeError, match=r"profile tool gave no credentials: .* no session: run its"):
-        find({**environ, "AWS_PROFILE": "tool"})
+        find_in({**environ, "AWS_PROFILE": "tool"})
 
 
 @pytest.mark.parametrize(
@@ -214,26 +218,29 @@ def test_a_program_of_the_user_s_gives_credentials(environ: dict[str, str], tmp_
 )
 def test_a_profile_without_credentials_is_reported(profile: str, says: str, environ: dict[str, str]) -> None:
     with pytest.raises(UsageError, match=says):
-        find({**environ, "AWS_PROFILE": profile})
+        find_in({**environ, "AWS_PROFILE": profile})
 
 
 def test_the_source_is_asked_once_per_command(environ: dict[str, str], aws: Aws) -> None:
-    chosen = {**environ, "AWS_PROFILE": "show"}
-    keys = {credentials.shared(chosen).current().access_key for _ in range(7)}
+    find_in({**environ, "AWS_PROFILE": "show"})
+    aws.asked.clear()
+    keys = {credentials.shared().get_frozen_credentials().access_key for _ in range(7)}
     assert len(keys) == len(aws.asked) == 1
 
 
 def test_a_role_is_assumed_with_an_sso_session(environ: dict[str, str], aws: Aws) -> None:
     with pytest.raises(PrimetimeError, match="aws sso login --profile sso,"):
-        find({**environ, "AWS_PROFILE": "chained"})
+        find_in({**environ, "AWS_PROFILE": "chained"})
     log_in(environ, 3600)
-    assert find({**environ, "AWS_PROFILE": "chained"}).current().access_key == "AK2"
+    assert find_in({**environ, "AWS_PROFILE": "chained"}).get_frozen_credentials().access_key == "AK2"
     assert "Credential=AK1/" in aws.asked[-1][1]["auth"]
 
 
 def test_a_web_identity_in_the_environment_has_priority_over_a_profile(environ: dict[str, str], aws: Aws) -> None:
     token = {"AWS_WEB_IDENTITY_TOKEN_FILE": str(Path(environ["HOME"], "token"))}
-    find({**environ, **token, "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/job", "AWS_PROFILE": "show"}).current()
+    find_in(
+        {**environ, **token, "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/job", "AWS_PROFILE": "show"}
+    ).get_frozen_credentials()
     assert [action for action, _ in aws.asked] == ["AssumeRoleWithWebIdentity"]
 
 
@@ -252,19 +259,19 @@ def test_a_second_factor_without_a_terminal_is_reported(environ: dict[str, str])
 def test_a_container_s_credentials_are_read_with_its_token_and_without_a_proxy(environ, aws) -> None:
     environ |= {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{aws.url}/container", "AWS_CONTAINER_AUTHORIZATION_TOKEN": "a"}
     environ |= {"http_proxy": "http://127.0.0.1:0", "AWS_EC2_METADATA_SERVICE_ENDPOINT": "http://127.0.0.2:0"}
-    keys = find(environ).current()
-    assert (keys.access_key, aws.asked) == ("AK1", [("/container", {"auth": "a"})]) and keys.expires
+    keys = find_in(environ).get_frozen_credentials()
+    assert (keys.access_key, aws.asked) == ("AK1", [("/container", {"auth": "a"})])
 
 
 def test_a_session_of_aws_login_is_exported_by_aws_s_command_line(environ, aws, tmp_path) -> None:
     environ |= {"PATH": str(tmp_path), "AWS_PROFILE": "console"}
     with pytest.raises(UsageError, match="aws is not in PATH"):
-        find(environ)
+        find_in(environ)
     words = "configure export-credentials --profile console --format process"
     (tmp_path / "aws").write_text(f'#!/bin/sh\n[ "$*" = "{words}" ] && /bin/cat "$HOME/said"\n')
     (tmp_path / "aws").chmod(0o755)
-    find(environ | {"AWS_PROFILE": "after-console"})
+    find_in(environ | {"AWS_PROFILE": "after-console"})
     assert "AKTOOL" in aws.asked[-1][1]["auth"]
     (tmp_path / "said").unlink()
     with pytest.raises(PrimetimeError, match="aws login --profile console"):
-        find(environ)
+        find_in(environ)

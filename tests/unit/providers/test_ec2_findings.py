@@ -38,31 +38,31 @@ def by_action(**answers: Any) -> Callable[..., Any]:
     return lambda action, **_: answers.get(action, {})
 
 
-NAT = {"natGatewayId": "nat-1", "state": "available", "connectivityType": "private"}
+NAT = {"NatGatewayId": "nat-1", "State": "available", "ConnectivityType": "private"}
 NETWORK = {
-    "DescribeVpcs": {"vpcSet": [{}]},
-    "DescribeVpcAttribute": {"enableDnsSupport": {"value": "true"}},
+    "DescribeVpcs": {"Vpcs": [{}]},
+    "DescribeVpcAttribute": {"EnableDnsSupport": {"Value": True}},
     "DescribeSubnets": {
-        "subnetSet": [
-            {"subnetId": name, "availabilityZone": zone, "cidrBlock": "10.40.0.0/24", "availableIpAddressCount": "8"}
+        "Subnets": [
+            {"SubnetId": name, "AvailabilityZone": zone, "CidrBlock": "10.40.0.0/24", "AvailableIpAddressCount": 8}
             for name, zone in zip((*PRIVATE, *PUBLIC), EVENING.cloud.zones * 2, strict=True)
         ]
     },
     "DescribeRouteTables": {
-        "routeTableSet": [
-            {"associationSet": users, "routeSet": [{"destinationCidrBlock": ANY, **target}]}
+        "RouteTables": [
+            {"Associations": users, "Routes": [{"DestinationCidrBlock": ANY, **target}]}
             for users, target in (
-                ([{"subnetId": PRIVATE[0]}], {"natGatewayId": "nat-1"}),
-                ([{"subnetId": PRIVATE[1]}], {"transitGatewayId": "tgw-1"}),
-                ([{"main": "true"}], {"gatewayId": "igw-1"}),
+                ([{"SubnetId": PRIVATE[0]}], {"NatGatewayId": "nat-1"}),
+                ([{"SubnetId": PRIVATE[1]}], {"TransitGatewayId": "tgw-1"}),
+                ([{"Main": True}], {"GatewayId": "igw-1"}),
             )
         ]
     },
-    "DescribeNatGateways": {"natGatewaySet": [NAT]},
+    "DescribeNatGateways": {"NatGateways": [NAT]},
 }
-FIRST, FIRST_PUBLIC = "DescribeSubnets.subnetSet.0", "DescribeSubnets.subnetSet.2"
-ROUTE, GATEWAY = "DescribeRouteTables.routeTableSet.0.routeSet.0", "DescribeNatGateways.natGatewaySet.0"
-CLOSED = {"networkAclId": "acl-1", "associationSet": [{"subnetId": PRIVATE[0]}], "entrySet": []}
+FIRST, FIRST_PUBLIC = "DescribeSubnets.Subnets.0", "DescribeSubnets.Subnets.2"
+ROUTE, GATEWAY = "DescribeRouteTables.RouteTables.0.Routes.0", "DescribeNatGateways.NatGateways.0"
+CLOSED = {"NetworkAclId": "acl-1", "Associations": [{"SubnetId": PRIVATE[0]}], "Entries": []}
 NEW = [
     Resource("group", "collector", {"min": 14}),
     Resource("node", "cache-1", {"zone": "eu-central-1a", "address": "10.40.0.20"}),
@@ -78,24 +78,24 @@ def missing(answers: dict[str, Any], declared: Topology = BORROWED, **more: Any)
 @pytest.mark.parametrize(
     ("path", "value", "problem"),
     [
-        ("DescribeVpcAttribute.enableDnsSupport.value", "false", "resolves no names"),
-        (f"{FIRST}.subnetId", "subnet-other", "is not part of vpc-00000001"),
-        (f"{FIRST}.availabilityZone", "eu-central-1b", "is in eu-central-1b, not in eu-central-1a"),
-        (f"{FIRST}.cidrBlock", REMOVED, "has no IPv4 addresses"),
-        (f"{FIRST}.cidrBlock", "10.40.0.0/19", "is outside of network 10.40.0.0/20"),
-        (f"{FIRST}.mapPublicIpOnLaunch", "true", "gives hosts public addresses"),
-        (f"{FIRST}.availableIpAddressCount", "7", "has room for 7 hosts, but the plan adds 8"),
-        (f"{FIRST_PUBLIC}.availableIpAddressCount", "7", "is too small for a load balancer (/24, 7 free)"),
-        (f"{FIRST_PUBLIC}.cidrBlock", "10.40.0.0/28", "is too small for a load balancer (/28, 8 free)"),
-        ("DescribeRouteTables.routeTableSet.2.routeSet", [], "has no internet gateway, so phones"),
+        ("DescribeVpcAttribute.EnableDnsSupport.Value", False, "resolves no names"),
+        (f"{FIRST}.SubnetId", "subnet-other", "is not part of vpc-00000001"),
+        (f"{FIRST}.AvailabilityZone", "eu-central-1b", "is in eu-central-1b, not in eu-central-1a"),
+        (f"{FIRST}.CidrBlock", REMOVED, "has no IPv4 addresses"),
+        (f"{FIRST}.CidrBlock", "10.40.0.0/19", "is outside of network 10.40.0.0/20"),
+        (f"{FIRST}.MapPublicIpOnLaunch", True, "gives hosts public addresses"),
+        (f"{FIRST}.AvailableIpAddressCount", 7, "has room for 7 hosts, but the plan adds 8"),
+        (f"{FIRST_PUBLIC}.AvailableIpAddressCount", 7, "is too small for a load balancer (/24, 7 free)"),
+        (f"{FIRST_PUBLIC}.CidrBlock", "10.40.0.0/28", "is too small for a load balancer (/28, 8 free)"),
+        ("DescribeRouteTables.RouteTables.2.Routes", [], "has no internet gateway, so phones"),
         (ROUTE, REMOVED, f"no route for {ANY}"),
-        (f"{ROUTE}.state", "blackhole", f"the target of its route for {ANY} is gone"),
-        (f"{ROUTE}.gatewayId", "igw-1", "igw-1 serves only hosts with public addresses"),
-        (f"{ROUTE}.natGatewayId", REMOVED, f"its route for {ANY} ends in another VPC"),
-        (f"{GATEWAY}.state", "failed", "nat-1 is failed"),
-        (GATEWAY, {**NAT, "connectivityType": "public", "subnetId": PRIVATE[1]}, "which has no internet gateway"),
-        ("DescribeNetworkAcls", {"networkAclSet": [CLOSED]}, "has the network ACL acl-1, which blocks"),
-        ("DescribeNetworkInterfaces", {"networkInterfaceSet": [{"networkInterfaceId": "eni-1"}]}, "is taken by eni-1"),
+        (f"{ROUTE}.State", "blackhole", f"the target of its route for {ANY} is gone"),
+        (f"{ROUTE}.GatewayId", "igw-1", "igw-1 serves only hosts with public addresses"),
+        (f"{ROUTE}.NatGatewayId", REMOVED, f"its route for {ANY} ends in another VPC"),
+        (f"{GATEWAY}.State", "failed", "nat-1 is failed"),
+        (GATEWAY, {**NAT, "ConnectivityType": "public", "SubnetId": PRIVATE[1]}, "which has no internet gateway"),
+        ("DescribeNetworkAcls", {"NetworkAcls": [CLOSED]}, "has the network ACL acl-1, which blocks"),
+        ("DescribeNetworkInterfaces", {"NetworkInterfaces": [{"NetworkInterfaceId": "eni-1"}]}, "is taken by eni-1"),
         ("DescribeVpcs", {}, "vpc-00000001 does not exist in eu-central-1"),
     ],
 )
@@ -121,11 +121,11 @@ def test_a_declaration_that_does_not_fit_the_account_stops_up(change: dict[str, 
 
 def rule(number: int, action: str, **more: Any) -> dict[str, Any]:
     return {
-        "ruleNumber": str(number),
-        "ruleAction": action,
-        "egress": "true",
-        "protocol": "-1",
-        "cidrBlock": ANY,
+        "RuleNumber": number,
+        "RuleAction": action,
+        "Egress": True,
+        "Protocol": "-1",
+        "CidrBlock": ANY,
     } | more
 
 
@@ -135,10 +135,10 @@ def rule(number: int, action: str, **more: Any) -> dict[str, Any]:
         ([], True),
         ([rule(1, "allow")], False),
         ([rule(10, "allow"), rule(9, "deny")], True),
-        ([rule(1, "allow", cidrBlock="10.0.0.0/8")], True),
-        ([rule(1, "deny", protocol="17"), rule(2, "allow")], False),
-        ([rule(1, "deny", protocol="6", portRange={"from": "1", "to": "442"}), rule(2, "allow")], False),
-        ([rule(1, "deny", protocol="6", portRange={"from": "443", "to": "443"}), rule(2, "allow")], True),
+        ([rule(1, "allow", CidrBlock="10.0.0.0/8")], True),
+        ([rule(1, "deny", Protocol="17"), rule(2, "allow")], False),
+        ([rule(1, "deny", Protocol="6", PortRange={"From": 1, "To": 442}), rule(2, "allow")], False),
+        ([rule(1, "deny", Protocol="6", PortRange={"From": 443, "To": 443}), rule(2, "allow")], True),
     ],
 )
 def test_the_first_matching_rule_of_an_acl_decides(entries: list[Any], is_blocked: bool) -> None:
@@ -159,21 +159,21 @@ def test_undeclared_nodes_stop_up_with_the_command_that_removes_only_them() -> N
 def test_a_plan_tells_certain_refusals_from_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     """The root user needs no simulation of permissions: `iam` has none here."""
     small = {
-        "processorInfo": {"supportedArchitectures": ["x86_64"]},
-        "networkInfo": {"encryptionInTransitSupported": "true"},
-        "vCpuInfo": {"defaultVCpus": "2"},
+        "ProcessorInfo": {"SupportedArchitectures": ["x86_64"]},
+        "NetworkInfo": {"EncryptionInTransitSupported": True},
+        "VCpuInfo": {"DefaultVCpus": "2"},
     }
     types = [
-        {**small, "instanceType": size, "memoryInfo": {"sizeInMiB": "4096"}} for size in ("c6i.large", "m6i.large")
+        {**small, "InstanceType": size, "MemoryInfo": {"SizeInMiB": "4096"}} for size in ("c6i.large", "m6i.large")
     ]
     ask = by_action(
-        DescribeInstanceTypes={"instanceTypeSet": types},
-        DescribeImages={"imagesSet": [{"architecture": "x86_64"}]},
+        DescribeInstanceTypes={"InstanceTypes": types},
+        DescribeImages={"Images": [{"Architecture": "x86_64"}]},
         DescribeInstanceTypeOfferings={
-            "instanceTypeOfferingSet": [{"instanceType": "c6i.large", "location": "eu-central-1a"}]
+            "InstanceTypeOfferings": [{"InstanceType": "c6i.large", "Location": "eu-central-1a"}]
         },
-        DescribeVpcs={"vpcSet": [{}] * 5},
-        DescribeVpcBlockPublicAccessOptions={"vpcBlockPublicAccessOptions": {"internetGatewayBlockMode": "off"}},
+        DescribeVpcs={"Vpcs": [{}] * 5},
+        DescribeVpcBlockPublicAccessOptions={"VpcBlockPublicAccessOptions": {"InternetGatewayBlockMode": "off"}},
     )
     sts = SimpleNamespace(connection=SimpleNamespace(), caller=Answers("arn:aws:iam::123456789012:root"))
     aws = services(ask, sts=sts, iam=SimpleNamespace(connection=SimpleNamespace()))

@@ -26,7 +26,7 @@ class Baking:
     """A bake that finds the given states in turn: those of its image, or of its machine."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.ask, self.log, self.progress_lines = Answers({"imageId": "ami-1"}), b"launch: CONTINUE", list[str]()
+        self.ask, self.log, self.progress_lines = Answers({"ImageId": "ami-1"}), b"launch: CONTINUE", list[str]()
         self.patch = monkeypatch
         monkeypatch.setattr(golden_images.config_bundle, "version", lambda *_: "1")
         monkeypatch.setattr(golden_images, "run_baking", lambda *_: "i-1")

@@ -274,9 +274,9 @@ def test_a_resize_ends_at_a_degraded_cluster(cluster: Cluster, healthy_looks: in
 
 def generator_description(state: str) -> dict[str, Any]:
     """A generator in the answer to DescribeInstances."""
-    plain = {"instanceId": "i-1", "instanceType": "c6i.large", "instanceState": {"name": state}}
-    plain |= {"privateIpAddress": "10.40.0.9", "stateReason": {"message": "no capacity"}}
-    return {"reservationSet": [{"instancesSet": [plain]}]}
+    plain = {"InstanceId": "i-1", "InstanceType": "c6i.large", "State": {"Name": state}}
+    plain |= {"PrivateIpAddress": "10.40.0.9", "StateReason": {"Message": "no capacity"}}
+    return {"Reservations": [{"Instances": [plain]}]}
 
 
 def test_generators_need_the_collectors_template(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -301,17 +301,17 @@ def test_a_generator_is_used_when_it_has_its_host_key_and_always_terminated(
     monkeypatch.setattr(generators, "find", lambda *_: world())
     monkeypatch.setattr(generators, "_build_request", lambda *_: {})
     monkeypatch.setattr(generators, "_write_ssh_config", lambda *_: "")
-    ask = Answers(generator_description("pending")["reservationSet"][0], {}, generator_description(state))
+    ask = Answers(generator_description("pending")["Reservations"][0], {}, generator_description(state))
     launching = generators.running(services(ask, read=Answers(host_key)), INVENTORY, 1, len)
     with pytest.raises(PrimetimeError, match=problem) if problem else contextlib.nullcontext(), launching as found:
         assert found.names == ("generator-i-1",)
-    assert pauses and ask.calls[-1] == ("TerminateInstances", {"InstanceId": ["i-1"]})
+    assert pauses and ask.calls[-1] == ("TerminateInstances", {"InstanceIds": ["i-1"]})
 
 
 def test_a_generator_that_ec2_does_not_know_yet_is_terminated_later() -> None:
     ask = Answers({}, NotFound(refusal("InvalidInstanceID.NotFound")), {})
     assert generators.terminate(services(ask), "evening", len, ["i-1"]) == ["i-1"]
-    assert ask.calls[1:] == [("TerminateInstances", {"InstanceId": ["i-1"]})] * 2
+    assert ask.calls[1:] == [("TerminateInstances", {"InstanceIds": ["i-1"]})] * 2
 
 
 def test_terminated_generators_are_waited_for_until_a_deadline(pauses: list[float]) -> None:

@@ -30,10 +30,12 @@ def instance_in(state):
     """EC2 with one instance. Unlike scripted answers, it applies the filter of states."""
 
     def invoke(_, **values):
-        states = {each["Name"]: each["Value"] for each in values.get("Filter", ())}.get("instance-state-name", [state])
-        plain = {"instanceId": "i-1", "instanceType": "", "placement": {"availabilityZone": "a"}}
-        plain |= {"instanceState": {"name": state}, "tagSet": [{"key": NODE, "value": "cache-1"}]}
-        return {"reservationSet": [{"instancesSet": [plain]}] * (state in states)}
+        states = {each["Name"]: each["Values"] for each in values.get("Filters", ())}.get(
+            "instance-state-name", [state]
+        )
+        plain = {"InstanceId": "i-1", "InstanceType": "", "Placement": {"AvailabilityZone": "a"}}
+        plain |= {"State": {"Name": state}, "Tags": [{"Key": NODE, "Value": "cache-1"}]}
+        return {"Reservations": [{"Instances": [plain]}] * (state in states)}
 
     return services(invoke)
 

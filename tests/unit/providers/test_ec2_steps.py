@@ -103,7 +103,7 @@ def test_the_plan_of_a_new_template_shows_all_its_values() -> None:
 
 
 def test_a_lock_of_the_other_kind_is_neither_respected_nor_removed() -> None:
-    held = SimpleNamespace(id="lt-1", name="primetime-lock-evening", tags={lock.UNTIL: str(2**32)})
+    held = SimpleNamespace(id="lt-1", name="primetime-lock-evening", tags={lock.SINCE: "0", lock.UNTIL: str(2**32)})
     ec2: Any = SimpleNamespace(ex_list_launch_templates=Answers([held]))
     lock.require_free(ec2, "evening", "rehearse", lock.REHEARSAL)
     with pytest.raises(PrimetimeError, match="up cannot start"):
@@ -111,7 +111,7 @@ def test_a_lock_of_the_other_kind_is_neither_respected_nor_removed() -> None:
 
 
 def test_an_expired_lock_of_another_machine_is_removed() -> None:
-    held = SimpleNamespace(id="lt-1", name="primetime-lock-evening", tags={lock.UNTIL: "1000"})
+    held = SimpleNamespace(id="lt-1", name="primetime-lock-evening", tags={lock.SINCE: "0", lock.UNTIL: "1000"})
     ec2: Any = SimpleNamespace(ex_list_launch_templates=Answers([held]), ex_delete_launch_template=Answers(None))
     with pytest.raises(PrimetimeError, match="up cannot start"):
         lock.require_free(ec2, "evening", "up", lock.CHANGE, lambda: 1000)
@@ -124,7 +124,7 @@ def test_a_rollback_adds_no_version_if_there_is_nothing_to_restore(tag: str) -> 
     group = SimpleNamespace(name="evening-collector", tags={roll.TAG: tag, LAUNCH_IMAGE: "ami-1"}, members=[])
     found = {("template", "collector"): ExistingResource("template", "", "lt-1", extra=SimpleNamespace(latest=3))}
     aws = services(scaling=SimpleNamespace(list_auto_scale_groups=Answers([group])))
-    aws.ec2.ex_get_launch_template_data = Answers({"imageId": "ami-1"})
+    aws.ec2.ex_get_launch_template_data = Answers({"ImageId": "ami-1"})
     aws.ec2.ex_copy_launch_template_version = copy = Answers(4)
     rolling = roll.Roll(aws, EVENING, ExistingResource("group", "collector", "g", extra=group), found, len)
     assert (rolling.run(True, lambda: None), copy.calls) == ([], [])
@@ -180,9 +180,9 @@ def test_the_log_of_a_node_that_has_passed_is_read_once() -> None:
 
 
 def test_a_missing_node_is_waited_for_and_a_terminated_one_is_not(monkeypatch: pytest.MonkeyPatch) -> None:
-    ended = {"instanceId": "i-1", "instanceState": {"name": "terminated"}, "stateReason": {"message": "no volume"}}
-    ended |= {"tagSet": [{"key": NODE, "value": "cache-1"}]}
-    ask, progress_lines = Answers({}, {"reservationSet": [{"instancesSet": [ended]}]}), list[str]()
+    ended = {"InstanceId": "i-1", "State": {"Name": "terminated"}, "StateReason": {"Message": "no volume"}}
+    ended |= {"Tags": [{"Key": NODE, "Value": "cache-1"}], "LaunchTime": datetime.now(UTC)}
+    ask, progress_lines = Answers({}, {"Reservations": [{"Instances": [ended]}]}), list[str]()
     monkeypatch.setattr(health, "find", lambda *_: {})
     with pytest.raises(PrimetimeError, match=r"node cache-1 \(i-1\) was terminated: no volume"):
         health.wait_until_healthy(services(ask), EVENING, progress_lines.append)

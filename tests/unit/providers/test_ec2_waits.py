@@ -33,7 +33,7 @@ FIREWALL = ExistingResource("security-group", "cache", "sg-1")
 
 
 def instances(*ids: str) -> dict[str, Any]:
-    return {"reservationSet": [{"instancesSet": [{"instanceId": each}]} for each in ids]}
+    return {"Reservations": [{"Instances": [{"InstanceId": each}]} for each in ids]}
 
 
 IN_USE = InUse(refusal("DependencyViolation", "it has dependencies"))
@@ -109,13 +109,13 @@ def test_a_launch_whose_token_is_spent_finds_the_running_machine() -> None:
 
 
 def test_a_launch_whose_token_belongs_to_a_terminated_machine_uses_the_next() -> None:
-    ask = Answers(SPENT, instances(), {"instancesSet": [{"instanceId": "i-2", "instanceState": {"name": "pending"}}]})
+    ask = Answers(SPENT, instances(), {"Instances": [{"InstanceId": "i-2", "State": {"Name": "pending"}}]})
     assert builder(services(ask)).run_instance("primetime:node", "cache-1", ("node",)) == "i-2"
     assert ask.calls[0][1]["ClientToken"] != ask.calls[2][1]["ClientToken"]
 
 
 def test_launches_of_one_name_end_after_a_hundred_tokens() -> None:
-    ask = Answers({"instancesSet": [{"instanceId": "i-1", "instanceState": {"name": "terminated"}}]})
+    ask = Answers({"Instances": [{"InstanceId": "i-1", "State": {"Name": "terminated"}}]})
     with pytest.raises(NotAsDeclared, match="cache-1 was launched 100 times"):
         builder(services(ask)).run_instance("primetime:node", "cache-1", ("node",))
     assert len({values["ClientToken"] for _, values in ask.calls}) == 100

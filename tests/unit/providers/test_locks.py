@@ -43,8 +43,8 @@ class Templates:
         self.existing = [each for each in self.existing if each.id != template.id]
 
     def invoke(self, _, **values):
-        [template] = [each for each in self.existing if [each.id] == values["ResourceId"]]
-        template.tags |= {tag["Key"]: tag["Value"] for tag in values["Tag"]}
+        [template] = [each for each in self.existing if [each.id] == values["Resources"]]
+        template.tags |= {tag["Key"]: tag["Value"] for tag in values["Tags"]}
 
 
 @pytest.mark.parametrize("name", ["nspawn", "processes", "ssh", "ec2"])

@@ -19,7 +19,7 @@ from primetime.data.storage.spool.adoption import ORPHAN_S, POLL_S, Adoption, Ad
 from primetime.data.storage.spool.directory import adopted
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import KEPT, NAME, NEW, OWNER, SHIPPED, SPOOL_DEVICE
 from tests.support.aws.moto_server import REGION, Moto
 from tests.support.aws.show_day import Crash, crashing
@@ -86,7 +86,7 @@ class Zone:
         ask = self.ec2.connection.invoke
         placed = {"Placement": {"AvailabilityZone": ZONE}}
         made = ask("RunInstances", MinCount=1, MaxCount=1, ImageId="ami-0123456789abcdef0", **placed)
-        return str(made["instancesSet"][0]["instanceId"])
+        return str(made["Instances"][0]["InstanceId"])
 
     def host(self) -> Host:
         instance = self.instance()
@@ -97,7 +97,7 @@ class Zone:
 
     def volume(self, tags: Mapping[str, str] = TAGS) -> str:
         made = self.ec2.connection.invoke("CreateVolume", AvailabilityZone=ZONE, Size=20, **tagged("volume", tags))
-        return str(made["volumeId"])
+        return str(made["VolumeId"])
 
     def volumes(self) -> dict[str, Volume]:
         return {each.id: each for each in Volumes(self.ec2.connection).list_volumes({OWNER: "evening"})}
@@ -191,7 +191,7 @@ def test_another_guard_adopts_the_spool_if_the_first_one_dies(zone: Zone) -> Non
     first, orphan = zone.host(), zone.volume()
     zone.pass_by(ORPHAN_S + 2 * POLL_S, works=False)
     assert zone.volumes()[orphan].instance == first.id
-    zone.ec2.connection.invoke("TerminateInstances", InstanceId=[first.id])
+    zone.ec2.connection.invoke("TerminateInstances", InstanceIds=[first.id])
     zone.hosts = []
     second = zone.host()
     zone.pass_by(ORPHAN_S + 10 * POLL_S)

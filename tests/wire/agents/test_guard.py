@@ -31,7 +31,7 @@ from primetime.drivers.aws import metadata as instance_metadata
 from primetime.drivers.aws.ebs_volumes import Volume, Volumes
 from primetime.drivers.aws.errors import Faulty, Refusal
 from primetime.drivers.aws.metadata import Metadata
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import NAME, OWNER, SHIPPED, SPOOL_DEVICE
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.existing import Aws
@@ -50,7 +50,7 @@ from tests.support.waiting import stretch
 pytestmark = pytest.mark.release
 
 GROUP = "evening-collector"
-DONE = b"<R/>"
+DONE = b"<R><CompleteLifecycleActionResult/><RecordLifecycleActionHeartbeatResult/></R>"
 
 
 @dataclass
@@ -84,7 +84,7 @@ class Instance:
         assert zone
         ask = self.services.ec2.connection.invoke
         own = tagged("volume", {OWNER: "evening", NAME: "collector"})
-        made = ask("CreateVolume", AvailabilityZone=zone.zone, Size=20, **own)["volumeId"]
+        made = ask("CreateVolume", AvailabilityZone=zone.zone, Size=20, **own)["VolumeId"]
         ask("AttachVolume", VolumeId=made, InstanceId=self.id, Device=device)
         return self.volumes()[made]
 

@@ -14,10 +14,10 @@ from primetime.core import notices, tls
 from primetime.core.errors import PrimetimeError
 from primetime.data.archive.places import BucketAccess, open_destination
 from primetime.drivers.aws import credentials
-from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.ssm_parameters import ParametersDriver
 from roles.jenkins import plugins, repository
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
+from tests.support.aws.pauses import pause_with
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +43,7 @@ def server(company, tmp_path, monkeypatch):
     for name in ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"):
         monkeypatch.setenv(name, str(tmp_path / name))
     monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
-    monkeypatch.setattr(AwsConnection, "sleep", lambda *_: pytest.fail("a retry"))
+    pause_with(monkeypatch, lambda _: pytest.fail("a retry"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(company / "s3.pem", company / "s3.key")
     with bucket_server(context) as server:
@@ -86,13 +86,15 @@ def test_each_client_names_an_unknown_authority_until_it_is_trusted(server, comp
         "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"),
         "AWS_ROLE_ARN": "arn:aws:iam::123456789012:role/ci",
     }
+    for name, value in identity.items():
+        monkeypatch.setenv(name, value)
     local_dns = partial(CloudFlareDNSDriver, host="127.0.0.1", port=int(server.url.rpartition(":")[2]))
     monkeypatch.setattr(dns, "get_driver", lambda _: local_dns)
     monkeypatch.setattr(Connection, "conn_class", Connection.conn_class)  # restored afterwards
     call = {
         "s3": lambda: write(server.url),
         "aws": lambda: ParametersDriver("id", "secret", region=HOME).get_parameter("/a"),
-        "login": lambda: credentials._from_botocore("a role", {**os.environ, **identity}, HOME, ""),
+        "login": credentials.find,
         "dns": lambda: dns.records("cloudflare", {dns.KEY: "key"}).remove("a.example.org", "text"),
         "plugin": lambda: plugins._cached(plugins.Plugin("git", "1", "0" * 64), server.url, tmp_path),
         "key": lambda: repository._download(server.url),

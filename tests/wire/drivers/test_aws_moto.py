@@ -6,29 +6,19 @@ from collections.abc import Iterator
 import pytest
 
 from primetime.drivers.aws.autoscaling import AutoScalingDriver, LifecycleHook
-from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import CredentialsRefused, PermissionMissing
+from primetime.drivers.aws.iam import IamDriver
 from primetime.drivers.aws.load_balancer import BalancingDriver
 from tests.support.aws.moto_server import REGION, Moto
 
 ALLOWED = ["ec2:*", "autoscaling:*", "elasticloadbalancing:*"]
 
 
-class IamConnection(AwsConnection):
-    service_name = "iam"
-    version = "2010-05-08"
-
-
-class Iam(Ec2Driver):
-    connectionCls = IamConnection
-    service = "iam"
-
-
 @pytest.fixture
 def checked(moto: Moto) -> Iterator[tuple[str, str]]:
     """A user's key and secret, from whom on every call is checked."""
-    iam = Iam().connection
+    iam = IamDriver().connection
     iam.invoke("CreateUser", UserName="ops")
     policy = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": ALLOWED, "Resource": "*"}]}
     iam.invoke("PutUserPolicy", UserName="ops", PolicyName="p", PolicyDocument=json.dumps(policy))
@@ -56,15 +46,15 @@ def test_a_wrong_secret_is_refused_in_every_service(checked: tuple[str, str]) ->
 
 def test_a_missing_permission_is_named(checked: tuple[str, str]) -> None:
     with pytest.raises(PermissionMissing) as caught:
-        Iam(*checked, region=REGION).connection.invoke("ListUsers")
+        IamDriver(*checked, region=REGION).connection.invoke("ListUsers")
     assert caught.value.permission == "iam:ListUsers"
 
 
 def test_a_group_with_balancer_hooks_and_schedule_is_made_found_and_removed(moto: Moto) -> None:
     ec2, scaling, balancing = Ec2Driver(), AutoScalingDriver(), BalancingDriver()
-    network = ec2.connection.invoke("CreateVpc", CidrBlock="10.40.0.0/16")["vpc"]["vpcId"]
-    subnet = ec2.connection.invoke("CreateSubnet", VpcId=network, CidrBlock="10.40.1.0/24")["subnet"]["subnetId"]
-    image = ec2.connection.invoke("DescribeImages")["imagesSet"][0]["imageId"]
+    network = ec2.connection.invoke("CreateVpc", CidrBlock="10.40.0.0/16")["Vpc"]["VpcId"]
+    subnet = ec2.connection.invoke("CreateSubnet", VpcId=network, CidrBlock="10.40.1.0/24")["Subnet"]["SubnetId"]
+    image = ec2.connection.invoke("DescribeImages")["Images"][0]["ImageId"]
     template = ec2.ex_create_launch_template("collector", {"ImageId": image, "InstanceType": "c6i.large"}, {"a": "b"})
     targets = balancing.ex_create_target_group("collector", network, 80, "/ready", {"a": "b"})
     balancer = balancing.create_balancer("collector", [subnet], tags={"a": "b"})

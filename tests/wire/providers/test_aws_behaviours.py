@@ -9,7 +9,7 @@ import pytest
 
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.boot import golden_images
 from primetime.providers.ec2.losses import find_losses
@@ -122,9 +122,9 @@ def test_a_network_that_was_created_twice_exists_once_in_the_end(
 def test_down_waits_for_a_snapshot_that_its_image_still_uses(aws: Proxy) -> None:
     ec2 = services().ec2.connection
     zone = "eu-central-1a"
-    volume = ec2.invoke("CreateVolume", AvailabilityZone=zone, Size=1)["volumeId"]
-    marks = [{"ResourceType": "snapshot", "Tag": [{"Key": "primetime:topology", "Value": "evening"}]}]
-    ec2.invoke("CreateSnapshot", VolumeId=volume, TagSpecification=marks)
+    volume = ec2.invoke("CreateVolume", AvailabilityZone=zone, Size=1)["VolumeId"]
+    marks = [{"ResourceType": "snapshot", "Tags": [{"Key": "primetime:topology", "Value": "evening"}]}]
+    ec2.invoke("CreateSnapshot", VolumeId=volume, TagSpecifications=marks)
     aws.behaviours = behaving("snapshot-in-use")
     golden_images.remove_snapshots(services(), "evening")
     assert golden_images.list_snapshots(services(), "evening") == []

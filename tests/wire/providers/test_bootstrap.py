@@ -295,7 +295,7 @@ def test_show_ready_wants_a_launch_from_the_current_bundle_and_secrets(machine: 
 
     def record(instance, message):
         launch = {"Description": f"Launching a new EC2 instance: {instance}", "StatusMessage": message}
-        activities.insert(0, launch | {"StartTime": datetime.now(UTC).isoformat()})
+        activities.insert(0, launch | {"StartTime": datetime.now(UTC)})
         return ready()
 
     activities, untried = [], "Go for quiz: warning: no member of group collector has started from bundle"

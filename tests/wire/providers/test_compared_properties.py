@@ -24,7 +24,6 @@ import pytest
 import yaml
 
 from primetime.drivers.aws.connection import AwsConnection
-from primetime.drivers.aws.json_protocol import DocumentConnection
 from primetime.providers.ec2 import kinds, up_down
 from primetime.providers.ec2.planning import preview
 from primetime.topology import parse
@@ -49,6 +48,8 @@ NOT_COMPARED = (  # patterns of AWS's calls and their parameters
     "*.QueueName",
     "*.AlarmName",
     "*.LaunchTemplateName",
+    # Route 53's records have a step and tests of their own.
+    "ChangeResourceRecordSets.*",
     # They only say which resource a call changes.
     "Modify*Id",
     "Modify*Arn",
@@ -60,11 +61,10 @@ NOT_COMPARED = (  # patterns of AWS's calls and their parameters
     # They identify or label a resource. Your own `tags` are compared.
     "*Tags.Key",
     "*Tags.Value",
-    "*.Tag.Key",
-    "*.Tag.Value",
     "*.ResourceType",
     "*Tags.Resource*",
     "*.tags.*",
+    "PutBucketTagging.*",
     "*Description",
     # They cannot be changed at AWS. Other names in the topology request another certificate.
     "Create*.VpcId",
@@ -110,17 +110,18 @@ READ_BY = {  # a part of a call's name → the calls whose answers show its effe
     "InstanceProfile": "ListInstanceProfiles",
 }
 ANSWERED_AS = {  # a parameter's last word → that of the answer, where they differ by more than case
-    "SecurityGroupId": "securityGroupIdSet",
     "Subnets": "SubnetId",
     "Metrics": "Metric",
     "PermissionsBoundary": "PermissionsBoundaryArn",
-    "MapPublicIpOnLaunch.Value": "mapPublicIpOnLaunch",
+    "MapPublicIpOnLaunch.Value": "MapPublicIpOnLaunch",
 }
 
 
 def leaves(value, path=()):
     """(path, value) of each plain value."""
-    if isinstance(value, dict | list | tuple):
+    if path and str(path[-1]).endswith("PolicyDocument"):  # a text in calls, which botocore parses in answers
+        yield path, value
+    elif isinstance(value, dict | list | tuple):
         for key, item in value.items() if isinstance(value, dict) else enumerate(value):
             yield from leaves(item, (*path, key))
     elif value is not None:
@@ -132,11 +133,19 @@ def dotted_path(path):
 
 
 def normal(value):
+    value = json.dumps(value) if isinstance(value, dict) else value
+    value = value.timestamp() if isinstance(value, datetime) else value
     return unquote(str(value)).lower().removesuffix(".0").replace(" ", "")
 
 
 def other_value(text):
     """Another value of the same form."""
+    if isinstance(text, bool):
+        return not text
+    if isinstance(text, int | float | datetime):
+        return text + (timedelta(days=1) if isinstance(text, datetime) else 1)
+    if isinstance(text, dict):  # a policy
+        return json.loads(other_value(json.dumps(text)))
     if unquote(text).startswith("{"):
         return unquote(text).replace("Allow", "Deny", 1).replace("-dead", "-other")
     if len(text) > 2000:
@@ -151,8 +160,7 @@ class Recording:
 
     def __init__(self, monkeypatch):
         self.sent, self.answers, self.replays = defaultdict(set), {}, False
-        for connection in (AwsConnection, DocumentConnection):
-            monkeypatch.setattr(connection, "invoke", self._around(connection.invoke))
+        monkeypatch.setattr(AwsConnection, "invoke", self._around(AwsConnection.invoke))
 
     def _around(self, invoke):
         def record_call(connection, action, **values):

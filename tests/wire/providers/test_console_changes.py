@@ -98,8 +98,8 @@ def test_changes_of_a_running_host_are_reported_and_left(account, moto):
     ec2.modify_volume(VolumeId=disk, VolumeType="io2", Iops=5000)
     assert up(topology) == 0
     assert plan_of(topology).plan.warnings == (
-        f"node master-1 ({node}) has metadataOptions.httpTokens optional, not required: correct that on AWS",
-        f"disk master-1 ({disk}) has volumeType io2, not gp3: correct that on AWS",
+        f"node master-1 ({node}) has MetadataOptions.HttpTokens optional, not required: correct that on AWS",
+        f"disk master-1 ({disk}) has VolumeType io2, not gp3: correct that on AWS",
     )
     other = found["group", "collector"].extra.members[0].id
     ec2.detach_volume(VolumeId=disk, InstanceId=node, Device="/dev/sde")

@@ -6,14 +6,9 @@ from typing import Any
 import boto3
 import pytest
 import requests
-from botocore.auth import SigV4Auth
-from botocore.awsrequest import AWSRequest
-from botocore.credentials import Credentials
-from botocore.loaders import Loader
 
 from primetime.certificates import dns
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
-from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.errors import PermissionMissing, Refusal
 from primetime.drivers.aws.iam import Account
 from primetime.drivers.aws.route53 import Route53Connection, Route53Driver, text_record
@@ -21,6 +16,7 @@ from primetime.providers.ec2 import entrances, up_down
 from primetime.providers.ec2.policies import operator_policy
 from primetime.topology import parse
 from tests.support.aws.moto_server import REGION, Moto
+from tests.support.aws.pauses import shorten_pauses
 from tests.support.small_cluster import TEXT, topology, up
 
 pytestmark = pytest.mark.release
@@ -245,42 +241,8 @@ def test_a_deletion_whose_answer_was_lost_succeeds(zones: Zones, monkeypatch: py
         return answer
 
     monkeypatch.setattr(requests.Session, "send", losing)
-    monkeypatch.setattr(AwsConnection, "sleep", staticmethod(lambda seconds: None))
+    shorten_pauses(monkeypatch)
     driver.change(zone, delete=[record])
     assert len(posts) == 2 and driver.records(zone, NAME) == []
     with pytest.raises(PrimetimeError, match="InvalidChangeBatch: not found"):
         driver.change(zone, upsert=[record])
-
-
-def test_requests_have_the_signature_that_botocore_computes(zones: Zones, monkeypatch: pytest.MonkeyPatch) -> None:
-    zones.create("example.org")
-    sent, send = list[Any](), requests.Session.send
-
-    def recording(self: Any, request: Any, **more: Any) -> Any:
-        sent.append(request)
-        return send(self, request, **more)
-
-    monkeypatch.setattr(requests.Session, "send", recording)
-    driver = Route53Driver("key", "secret", region=REGION)
-    [zone] = driver.zones_of(NAME)
-    driver.change(zone, upsert=[text_record(MARKER, "a b")])
-    assert driver.records(zone, MARKER) == [text_record(MARKER, "a b")]
-    assert len(sent) == 3
-    auth = SigV4Auth(Credentials("key", "secret"), "route53", "us-east-1")
-    for each in sent:
-        signed = each.headers["Authorization"].partition("SignedHeaders=")[2].partition(",")[0].split(";")
-        request = AWSRequest(each.method, each.url, {name: each.headers[name] for name in signed}, each.body)
-        request.context["timestamp"] = each.headers["X-AMZ-Date"]
-        signature = auth.signature(auth.string_to_sign(request, auth.canonical_request(request)), request)
-        assert each.headers["Authorization"].endswith(f"Signature={signature}")
-        assert each.headers["X-AMZ-Content-SHA256"] == auth.payload(request) and "Version=" not in each.url
-
-
-def test_each_partition_has_the_endpoint_that_aws_publishes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv("AWS_ENDPOINT_URL", raising=False)
-    partitions = [each for each in Loader().load_data("endpoints")["partitions"] if "route53" in each["services"]]
-    assert len(partitions) >= 5
-    for each in partitions:
-        known = each["services"]["route53"]["endpoints"][f"{each['partition']}-global"]
-        driver = Route53Driver("key", "secret", region=next(iter(each["regions"])))  # sends nothing
-        assert (driver.connection.host, driver.region_name) == (known["hostname"], known["credentialScope"]["region"])

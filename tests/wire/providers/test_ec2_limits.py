@@ -116,7 +116,7 @@ def test_a_reservation_needs_a_quota_and_a_region(monkeypatch, region, quota, wa
 
 
 def test_the_account_s_own_ebs_key_gets_a_warning():
-    [(_, warning)] = refusals._check_ebs_key(answering(lambda *_: {"kmsKeyId": KEY}), load("production"))
+    [(_, warning)] = refusals._check_ebs_key(answering(lambda *_: {"KmsKeyId": KEY}), load("production"))
     assert KEY in warning
 
 
@@ -133,8 +133,8 @@ def test_a_cluster_of_debian_13_gets_its_image_and_key_and_keeps_its_release(mot
     up_down.up(services, topology, quiet, wait=False)
     planned = preview.make_plan(services, topology)
     assert planned.clear and set(planned.images.values()) == {TRIXIE}
-    disk = services.ec2.connection.invoke("DescribeVolumes", VolumeId=[planned.found["disk", "cache-1"].id])
-    assert disk["volumeSet"][0]["kmsKeyId"] == KEY
+    disk = services.ec2.connection.invoke("DescribeVolumes", VolumeIds=[planned.found["disk", "cache-1"].id])
+    assert disk["Volumes"][0]["KmsKeyId"] == KEY
     with pytest.raises(PrimetimeError, match="the fixed nodes run trixie"):
         up_down.up(services, parse(text.replace("trixie", "bookworm"), "t.yml"), quiet, wait=False)
 
@@ -144,20 +144,18 @@ def test_an_own_image_can_name_its_release(moto, small_bundle):
     up_down.up(services, topology, quiet, wait=False)
     planned = preview.make_plan(services, topology)
     assert planned.clear and (set(planned.images.values()), distributions.python(topology.image)) == ({OWN}, "3.13")
-    [root] = services.ec2.ex_get_launch_template_data(planned.found["template", "cache"].extra)["blockDeviceMappingSet"]
-    assert (root["deviceName"], root["ebs"]["encrypted"], root["ebs"]["volumeSize"]) == ("/dev/sda1", "true", "20")
+    [root] = services.ec2.ex_get_launch_template_data(planned.found["template", "cache"].extra)["BlockDeviceMappings"]
+    assert (root["DeviceName"], root["Ebs"]["Encrypted"], root["Ebs"]["VolumeSize"]) == ("/dev/sda1", True, 20)
     with pytest.raises(PrimetimeError, match="the fixed nodes run trixie"):
         up_down.up(services, parse(QUIET.replace(IMAGE, OWN), "t.yml"), quiet, wait=False)
 
 
 def test_a_root_volume_is_no_smaller_than_its_image():
     topology = parse(QUIET, "t.yml")
-    image = {"rootDeviceName": "a", "blockDeviceMapping": [{"deviceName": "a", "ebs": {"volumeSize": "30"}}]}
+    image = {"RootDeviceName": "a", "BlockDeviceMappings": [{"DeviceName": "a", "Ebs": {"VolumeSize": 30}}]}
     template = next(item for item in desired_resources(topology, datetime.now(UTC)) if item.kind == "template")
-    fitted = base_images.with_root_of_image(
-        answering(lambda *_, **__: {"imagesSet": [image]}), topology, template.details
-    )
-    assert fitted["BlockDeviceMapping"][0]["Ebs"]["VolumeSize"] == 30
+    fitted = base_images.with_root_of_image(answering(lambda *_, **__: {"Images": [image]}), topology, template.details)
+    assert fitted["BlockDeviceMappings"][0]["Ebs"]["VolumeSize"] == 30
 
 
 @pytest.mark.parametrize(
@@ -166,6 +164,6 @@ def test_a_root_volume_is_no_smaller_than_its_image():
 )
 def test_an_own_image_of_another_system_is_named(moto, monkeypatch, name, refusals_of_it):
     services = up_down.services(topology := parse(QUIET, "t.yml"))
-    monkeypatch.setattr(base_images, "describe", lambda *_: {"name": name, "architecture": "x86_64"})
+    monkeypatch.setattr(base_images, "describe", lambda *_: {"Name": name, "Architecture": "x86_64"})
     findings = refusals._check_sizes(services, topology, {group.name: IMAGE for group in topology.cloud.groups})
     assert [is_refused for is_refused, text in findings if name in text] == refusals_of_it

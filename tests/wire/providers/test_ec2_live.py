@@ -106,7 +106,7 @@ def test_a_stopped_node_is_down_and_changes_no_other_configuration(services: Aws
     up_down.up(services, EVENING, quiet)
     before = live(EVENING)
     cache = next(each for each in ec2_live.machines(services, EVENING) if each.name == "cache-1")
-    services.ec2.connection.invoke("StopInstances", InstanceId=[cache.id])
+    services.ec2.connection.invoke("StopInstances", InstanceIds=[cache.id])
     inventory = live(EVENING)
     assert inventory.down == {"cache-1": STOPPED}
     assert (inventory.cluster, inventory.flows) == (before.cluster, before.flows)
@@ -128,7 +128,7 @@ def test_ssh_uses_the_topology_s_key_and_the_host_keys_that_machines_uploaded(
     assert known == [f"cache-1,{cache.public} ssh-ed25519 AAAA"]
     public = subprocess.run(["ssh-keygen", "-y", "-f", way.ssh_key], capture_output=True, text=True, check=True).stdout
     [template] = [each for each in services.ec2.ex_list_launch_templates() if each.name == "evening-cache"]
-    user_data = base64.b64decode(services.ec2.ex_get_launch_template_data(template)["userData"]).decode()
+    user_data = base64.b64decode(services.ec2.ex_get_launch_template_data(template)["UserData"]).decode()
     assert public.split()[1] in user_data
     config = Path(way.ssh_config).read_text()
     assert f"Host cache-1\n  HostName {cache.public}\n" in config and "StrictHostKeyChecking yes" in config

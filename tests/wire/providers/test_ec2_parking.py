@@ -28,7 +28,7 @@ from primetime.core.messages.progress import SILENT
 from primetime.core.records.verdict import Verdict
 from primetime.core.terminal.console import Console
 from primetime.drivers.aws.autoscaling_types import ScheduledAction
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.inventory import availability
 from primetime.project.aws_trial import declaration, steps

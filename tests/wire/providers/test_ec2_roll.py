@@ -106,7 +106,7 @@ def test_a_stopped_roll_can_be_reverted(world: SimulatedGroup) -> None:
     assert sorted(world.serving().values()) == ["1", "3"]  # the third version has what the first one had
     assert len(untouched & set(world.serving())) == 1  # which is not replaced again
     [template] = [each for each in world.services.ec2.ex_list_launch_templates() if each.name == GROUP]
-    images = {world.services.ec2.ex_get_launch_template_data(template, version)["imageId"] for version in ("1", "3")}
+    images = {world.services.ec2.ex_get_launch_template_data(template, version)["ImageId"] for version in ("1", "3")}
     assert images == {EVENING.image}
 
 

@@ -58,7 +58,7 @@ def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(m
         assert len(world.roll(topology, back=True)) == 2
         assert bundled_topology(GROUP) == EARLIER | KEPT
         [template] = world.services.ec2.ex_list_launch_templates({"tag:primetime:name": "collector"})
-        program = base64.b64decode(world.services.ec2.ex_get_launch_template_data(template)["userData"])
+        program = base64.b64decode(world.services.ec2.ex_get_launch_template_data(template)["UserData"])
         assert b"primetime.machines.ec2" in program and b"primetime.providers" not in program
         [group] = world.services.scaling.list_auto_scale_groups([GROUP])
         assert group.tags[LAUNCH_IMAGE] == IMAGE

@@ -13,6 +13,7 @@ from primetime.drivers.aws import connection
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.existing import Aws
 from tests.support.aws.moto_server import Moto
+from tests.support.aws.pauses import shorten_pauses
 from tests.support.aws.proxy import LOST, RESET, SILENT, THROTTLED, Proxy, proxy_before
 from tests.support.aws.retrying import all_resources, until_done
 from tests.support.aws.show_day import EVENING, quiet
@@ -26,8 +27,7 @@ MOMENT_S = 0.01
 @pytest.fixture
 def proxy(moto: Moto, small_bundle: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:
     """A calm one; waits are short, so that a storm takes seconds."""
-    monkeypatch.setattr(connection, "FIRST_WAIT_S", 0.01)
-    monkeypatch.setattr(connection, "LONGEST_WAIT_S", 0.1)
+    shorten_pauses(monkeypatch)
     with proxy_before(moto.url) as proxy:
         monkeypatch.setenv("AWS_ENDPOINT_URL", proxy.url)
         shorten_silences(proxy, monkeypatch)

@@ -18,7 +18,7 @@ import yaml
 from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.guards.refusals import ShowOnAir
 from primetime.core.waiting import wait_for
-from primetime.drivers.aws import query_protocol
+from primetime.drivers.aws import parameters
 from primetime.drivers.aws.connection import AwsConnection
 from primetime.drivers.aws.ebs_volumes import Volumes
 from primetime.drivers.aws.ec2 import Ec2Driver
@@ -116,17 +116,16 @@ def test_a_down_that_dies_is_completed_by_the_next(call: int, services: Aws, mon
 def test_after_a_lost_answer_up_creates_nothing_twice(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
     import requests
 
-    once = AwsConnection._once
-    lost: list[dict[str, Any]] = []
+    send, lost = requests.Session.send, list[Any]()
 
-    def losing(self: Any, asked: dict[str, Any]) -> Any:
-        answer = once(self, asked)
-        if asked["Action"] == "CreateVpc" and not lost:
-            lost.append(asked)
+    def losing(self: Any, request: Any, **options: Any) -> Any:
+        answer = send(self, request, **options)
+        if "Action=CreateVpc&" in str(request.body) and not lost:
+            lost.append(request)
             raise requests.ConnectionError("half-open")
         return answer
 
-    monkeypatch.setattr(AwsConnection, "_once", losing)
+    monkeypatch.setattr(requests.Session, "send", losing)
     up(services)
     assert lost and services.calls.count("CreateVpc") == 1
     assert down(services) == []
@@ -134,19 +133,19 @@ def test_after_a_lost_answer_up_creates_nothing_twice(services: Aws, monkeypatch
 
 @pytest.mark.release
 def test_up_waits_for_a_role_that_ec2_does_not_know_yet(services: Aws, monkeypatch: pytest.MonkeyPatch) -> None:
-    once = AwsConnection._once
+    once = AwsConnection._perform
     unknown = {
         "CreateAutoScalingGroup": "Value (x) for parameter iamInstanceProfile.name is invalid. Invalid IAM Instance "
         "Profile name",
         "RunInstances": "Invalid IamInstanceProfile: x",
     }
 
-    def late(self: Any, asked: dict[str, Any]) -> Any:
-        if message := unknown.pop(asked["Action"], None):
-            raise refused(Refusal("ValidationError", message, asked["Action"], 400))
-        return once(self, asked)
+    def late(self: Any, action: str, *more: Any, **options: Any) -> Any:
+        if message := unknown.pop(action, None):
+            raise refused(Refusal("ValidationError", message, action, 400))
+        return once(self, action, *more, **options)
 
-    monkeypatch.setattr(AwsConnection, "_once", late)
+    monkeypatch.setattr(AwsConnection, "_perform", late)
     up(services)
     assert unknown == {} and up_down.make_plan(services, EVENING).clear
 
@@ -164,9 +163,9 @@ def test_resources_of_other_owners_are_neither_used_nor_removed(services: Aws) -
 
 def orphan(services: Aws, zone_letter: str = "a") -> str:
     """A spool's volume whose instance is gone."""
-    tags = query_protocol.tagged("volume", owner_tags(EVENING, "collector"))
+    tags = parameters.tagged("volume", owner_tags(EVENING, "collector"))
     zone = {"AvailabilityZone": f"{REGION}{zone_letter}", "Size": 20}
-    return str(services.ec2.connection.invoke("CreateVolume", **zone, **tags)["volumeId"])
+    return str(services.ec2.connection.invoke("CreateVolume", **zone, **tags)["VolumeId"])
 
 
 @pytest.mark.release

@@ -16,7 +16,7 @@ from primetime.cli import rehearse
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
 from primetime.drivers.aws.errors import PermissionMissing
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.providers.ec2 import generators, up_down
 from primetime.providers.ec2.hosts import live
 from primetime.providers.ec2.lock import GENERATOR
@@ -58,8 +58,8 @@ class Cluster:
         assert len(self.existing()) == 2
 
     def describe(self) -> list[Any]:
-        answer = self.services.ec2.connection.invoke("DescribeInstances", InstanceId=self.existing())
-        return [each for one in answer["reservationSet"] for each in one["instancesSet"]]
+        answer = self.services.ec2.connection.invoke("DescribeInstances", InstanceIds=self.existing())
+        return [each for one in answer["Reservations"] for each in one["Instances"]]
 
 
 @pytest.fixture
@@ -75,18 +75,18 @@ def test_generators_run_in_the_cluster_s_subnets_and_are_no_part_of_it(cluster: 
     subnets = {thing.id for thing in find(services, "evening").values() if thing.kind == "subnet"}
     with cluster.running(cluster.upload_host_keys) as found:
         instances = cluster.describe()
-        assert {each["subnetId"] for each in instances} == subnets
+        assert {each["SubnetId"] for each in instances} == subnets
         launched = map(ec2_backends[DEFAULT_ACCOUNT_ID][REGION].get_instance, cluster.existing())
         assert [each.instance_initiated_shutdown_behavior for each in launched] == ["terminate"] * 2
         assert live.machines(services, topology) == hosts
         assert not up_down.make_plan(services, topology).plan.steps
         live.inventory(topology, services)  # rewrites the shared ssh files
         for each in instances:
-            command = ["ssh", "-G", "-F", found.ssh_config, f"generator-{each['instanceId']}"]
+            command = ["ssh", "-G", "-F", found.ssh_config, f"generator-{each['InstanceId']}"]
             lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
             options = dict(line.partition(" ")[::2] for line in lines)
-            assert options["hostname"] == each["ipAddress"]
-            assert f"{each['ipAddress']} ssh-ed25519 AAAA" in Path(options["userknownhostsfile"]).read_text()
+            assert options["hostname"] == each["PublicIpAddress"]
+            assert f"{each['PublicIpAddress']} ssh-ed25519 AAAA" in Path(options["userknownhostsfile"]).read_text()
     assert (cluster.existing(), cluster.account.authority.refused) == ([], [])
 
 
@@ -120,7 +120,7 @@ def test_the_operator_cannot_terminate_generators_of_another_topology(account: S
     others, ask = (account.as_user(key).ec2.connection.invoke for key in (ADMINISTRATOR, OPERATOR))
     made = others("RunInstances", ImageId=IMAGE, MinCount=1, MaxCount=1, **tagged("instance", {GENERATOR: "other"}))
     with pytest.raises(PermissionMissing, match="ec2:TerminateInstances"):
-        ask("TerminateInstances", InstanceId=[made["instancesSet"][0]["instanceId"]])
+        ask("TerminateInstances", InstanceIds=[made["Instances"][0]["InstanceId"]])
 
 
 @pytest.mark.parametrize(

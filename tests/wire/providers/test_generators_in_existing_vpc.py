@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.providers.ec2 import generators
 from primetime.providers.ec2.hosts import live
 from primetime.topology.ec2 import names as ec2_names
@@ -24,9 +24,9 @@ def test_generators_use_the_company_s_subnets_tags_and_jump_host(account: Strict
 
     with generators.running(services, live.inventory(topology, services), 2, upload_host_keys) as found:
         instances = generators._describe_instances(services, topology.name).values()
-        assert {each["subnetId"] for each in instances} == set(theirs.private)
+        assert {each["SubnetId"] for each in instances} == set(theirs.private)
         for each in instances:
-            assert untagged(each["tagSet"], "key", "value")["team"] == "tv"
-            host = f"Host generator-{each['instanceId']}\n  HostName {each['privateIpAddress']}\n  ProxyCommand "
+            assert untagged(each["Tags"])["team"] == "tv"
+            host = f"Host generator-{each['InstanceId']}\n  HostName {each['PrivateIpAddress']}\n  ProxyCommand "
             assert host in Path(found.ssh_config).read_text()
     assert (generators.existing(services, topology.name), account.authority.refused) == ({}, [])

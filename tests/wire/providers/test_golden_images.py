@@ -88,7 +88,7 @@ def test_new_machines_use_the_baked_image(world: World) -> None:
     assert (world.images(), world.baking()) == ([image], [])
     up_down.up(world.services, EVENING, quiet, wait=False)
     templates = {each.name: each for each in world.services.ec2.ex_list_launch_templates()}
-    boots = {name: world.services.ec2.ex_get_launch_template_data(each)["imageId"] for name, each in templates.items()}
+    boots = {name: world.services.ec2.ex_get_launch_template_data(each)["ImageId"] for name, each in templates.items()}
     assert boots == {"evening-collector": image, "evening-cache": EVENING.image}
     assert up_down.make_plan(world.services, EVENING).clear
 

@@ -11,7 +11,7 @@ from primetime.converge import this_host
 from primetime.drivers.aws.errors import NotInService, PermissionMissing
 from primetime.drivers.aws.iam import POLICY
 from primetime.drivers.aws.metadata import Metadata
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import ADOPTED_DEVICES, NAME, OWNER, SHIPPED, SPOOL_DEVICE
 from primetime.drivers.ssh.revoked_keys import fingerprints
 from primetime.inventory.records import app_release, cluster_record, guard_record
@@ -145,9 +145,9 @@ def test_a_guard_leaves_every_target_group_of_its_group(name: str, account: Stri
     assert [action for action, _ in account.proxy.seen].count("DeregisterTargets") >= 2
 
     balancing = account.as_user(ADMINISTRATOR).balancing
-    network = services.ec2.connection.invoke("DescribeInstances", InstanceId=[instance])["reservationSet"][0]
+    network = services.ec2.connection.invoke("DescribeInstances", InstanceIds=[instance])["Reservations"][0]
     for number, marks in enumerate(({OWNER: "other", NAME: "collector"}, {OWNER: name, NAME: "collector-b"})):
-        other = balancing.ex_create_target_group(f"other-{number}", network["instancesSet"][0]["vpcId"], 80, "/", marks)
+        other = balancing.ex_create_target_group(f"other-{number}", network["Instances"][0]["VpcId"], 80, "/", marks)
         with pytest.raises(PermissionMissing):
             services.balancing.ex_deregister(other.id, [instance])
 
@@ -172,7 +172,7 @@ def test_a_guard_takes_over_a_spool_and_deletes_it_only_when_shipped(account: St
     ask = account.as_user(ADMINISTRATOR).ec2.connection.invoke
     spool, disk = (
         ask("CreateVolume", AvailabilityZone=zone, Size=1, **tagged("volume", {OWNER: "evening", NAME: name}))[
-            "volumeId"
+            "VolumeId"
         ]
         for name in ("collector", "master-1")
     )

@@ -17,7 +17,7 @@ def test_only_a_member_leaves_out_a_node_and_only_one_that_has_existed(account: 
     machines = {each.name: each for each in live.machines(administrator, topology)}
     lost, ask = machines["cache-2"].id, administrator.ec2.connection.invoke
     ask("ModifyInstanceAttribute", InstanceId=lost, DisableApiTermination={"Value": False})
-    ask("TerminateInstances", InstanceId=[lost])
+    ask("TerminateInstances", InstanceIds=[lost])
 
     def redis_hosts_seen_by(group: str) -> list[str]:
         services, instance = account.as_instance(topology, group)

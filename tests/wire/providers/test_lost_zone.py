@@ -37,7 +37,7 @@ def test_a_show_is_moved_and_status_lists_the_survivors(aws, services):
     found, sent_notices = find(services, "evening"), []
     aws.behaviours = behaving("token-of-terminated")
     lose(services, found["node", "cache-1"].id)
-    services.ec2.connection.invoke("StopInstances", InstanceId=[found["node", "cache-2"].id])
+    services.ec2.connection.invoke("StopInstances", InstanceIds=[found["node", "cache-2"].id])
     aws.answers["RunInstances"] = lambda _: (500, ec2_error("InsufficientInstanceCapacity").encode())
     services.ec2.connection.budget_s = 0.1
     moved = parse(QUIET.replace("20:35", "18:35"), "t.yml")

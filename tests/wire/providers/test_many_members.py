@@ -40,7 +40,7 @@ def test_75_members_serve_although_a_third_of_their_calls_is_throttled(cluster, 
     services.scaling.update_auto_scale_group(GROUP, MinSize=75, DesiredCapacity=75)
     ids, chance = list(members(services)), random.Random(1)
     answer = services.ec2.connection.invoke("DescribeInstanceAttribute", InstanceId=ids[0], Attribute="userData")
-    (tmp_path / "user-data").write_bytes(base64.b64decode(answer["userData"]["value"]))
+    (tmp_path / "user-data").write_bytes(base64.b64decode(answer["UserData"]["Value"]))
     proxy.faults = lambda action: THROTTLED if action not in ("GET", "PUT") and chance.random() < 1 / 3 else None
     command = [sys.executable, "-m", "tests.support.aws.members", tmp_path, tmp_path / "user-data", *ids]
     subprocess.run(command, cwd=REPO, check=True)

@@ -62,7 +62,7 @@ class Cluster:
                 self._console.volumes.ex_mark_volume(machine.spool, {OWNER: "evening", NAME: machine.group})
                 kept = [{"DeviceName": SPOOL_DEVICE, "Ebs": {"DeleteOnTermination": False}}]
                 invoke = self._console.ec2.connection.invoke
-                invoke("ModifyInstanceAttribute", InstanceId=machine.id, BlockDeviceMapping=kept)
+                invoke("ModifyInstanceAttribute", InstanceId=machine.id, BlockDeviceMappings=kept)
             self._booted.add(machine.id)
 
     def up(self, result: str = node_checks.PASSED, guard: Callable[[], None] = lambda: None) -> None:

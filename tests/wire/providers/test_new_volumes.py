@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import NEW
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.resources.existing import aws
@@ -33,10 +33,10 @@ def test_a_disk_is_new_from_its_creation_and_up_never_tags_it_again(
 def test_a_volume_without_the_tag_or_from_a_snapshot_is_not_new() -> None:
     services = aws(REGION)
     ask, zone = services.ec2.connection.invoke, f"{REGION}a"
-    untagged = ask("CreateVolume", AvailabilityZone=zone, Size=1)["volumeId"]
-    snapshot = ask("CreateSnapshot", VolumeId=untagged)["snapshotId"]
+    untagged = ask("CreateVolume", AvailabilityZone=zone, Size=1)["VolumeId"]
+    snapshot = ask("CreateSnapshot", VolumeId=untagged)["SnapshotId"]
     restored = ask("CreateVolume", AvailabilityZone=zone, SnapshotId=snapshot, **tagged("volume", {NEW: "yes"}))
-    assert [services.volumes.get_volume(each).is_new for each in (untagged, restored["volumeId"])] == [False, False]
+    assert [services.volumes.get_volume(each).is_new for each in (untagged, restored["VolumeId"])] == [False, False]
 
 
 def test_a_volume_that_aws_does_not_know_is_an_error() -> None:

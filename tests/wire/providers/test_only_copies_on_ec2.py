@@ -84,10 +84,10 @@ def test_a_rotated_secret_is_in_no_version_of_any_parameter(tmp_path, monkeypatc
 
     def list_versions():
         names = [each.name for each in driver.list_parameters("/primetime/evening/") if "redis_shipper" in each.name]
-        pages = [page for name in names for page in history(Name=name, WithDecryption=True)]
+        pages = [history(Name=name, WithDecryption=True) for name in names]
         return {version["Value"] for page in pages for version in page["Parameters"]}
 
-    history = partial(driver.connection.pages, "GetParameterHistory")
+    history = partial(driver.connection.invoke, "GetParameterHistory")
     [first] = list_versions()
     secrets.set_secret(topology, "redis_shipper", "the second")
     assert list_versions() == {"the second", f'["{first}"]'}

@@ -3,7 +3,7 @@
 import pytest
 
 from primetime.drivers.aws.errors import PermissionMissing
-from primetime.drivers.aws.query_protocol import tagged, tags
+from primetime.drivers.aws.parameters import tagged, tags
 from primetime.drivers.aws.tags import OWNER
 from primetime.providers.ec2 import lock, up_down
 from primetime.providers.ec2.planning import preview
@@ -52,9 +52,9 @@ def test_the_operator_cannot_give_the_topology_s_tag_to_others_resources(account
     account.declare()
     others, ask = (account.as_user(key).ec2.connection.invoke for key in (ADMINISTRATOR, OPERATOR))
     for marks in ({"team": "news"}, {OWNER: "other"}):
-        volume = others("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **tagged("volume", marks))["volumeId"]
+        volume = others("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **tagged("volume", marks))["VolumeId"]
         with pytest.raises(PermissionMissing, match="ec2:CreateTags"):
-            ask("CreateTags", ResourceId=[volume], Tag=tags({OWNER: "evening"}))
+            ask("CreateTags", Resources=[volume], Tags=tags({OWNER: "evening"}))
         with pytest.raises(PermissionMissing, match="ec2:DeleteVolume"):
             ask("DeleteVolume", VolumeId=volume)
 

@@ -1,6 +1,7 @@
 """The policy of `export iam-policy` has exactly the calls that the commands make."""
 
 from typing import Any
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -56,17 +57,16 @@ def test_the_policy_has_exactly_the_calls_of_the_commands(
     small_bundle: None,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    called, once = set[str](), AwsConnection._once
+    called, once = set[str](), AwsConnection._perform
 
-    def record_call(self: Any, asked: dict[str, Any]) -> Any:
-        action = asked["Action"]
-        if self.service_name == "s3":
-            action = S3_ACTIONS[action, "/" in asked["path"].strip("/")]
-            action = SAME.get(action, action)
-        called.add(f"{SAME_SERVICE.get(self.service_name, self.service_name)}:{action}")
-        return once(self, asked)
+    def record_call(self: Any, action: str, *more: Any, **options: Any) -> Any:
+        name = action
+        if relayed := options.get("relayed"):
+            name = S3_ACTIONS[action, "/" in urlsplit(relayed["url"]).path.strip("/")]
+        called.add(f"{SAME_SERVICE.get(self.service_name, self.service_name)}:{SAME.get(name, name)}")
+        return once(self, action, *more, **options)
 
-    monkeypatch.setattr(AwsConnection, "_once", record_call)
+    monkeypatch.setattr(AwsConnection, "_perform", record_call)
     topology = parse(declared, "evening.yml")
     services = up_down.services(topology)
     with acting():

@@ -82,7 +82,7 @@ class Film:
                 tracking = policy.extra["TargetTrackingConfiguration"]
                 value = self.watch.result(tracking["CustomizedMetricSpecification"]["Metrics"])
                 tracked = math.ceil(group.desired * value / float(tracking["TargetValue"]))
-                assert tracking["DisableScaleIn"] == "true"
+                assert tracking["DisableScaleIn"] is True
                 wanted = max(wanted, tracked)
         self.services.scaling.ex_set_desired(GROUP, min(wanted, group.max_size))
         return self.members

@@ -30,7 +30,7 @@ class Running:
 
     def stop(self, name: str) -> str:
         [instance] = [each.id for each in live.machines(self.services, self.topology) if each.name == name]
-        self.services.ec2.connection.invoke("StopInstances", InstanceId=[instance])
+        self.services.ec2.connection.invoke("StopInstances", InstanceIds=[instance])
         return instance
 
     def member(self) -> str:
@@ -76,15 +76,15 @@ def test_plan_shows_a_stopped_node_and_up_starts_the_same_instance(cluster: Runn
 
 def test_up_waits_until_a_stopping_node_can_be_started(cluster: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster.stop("cache-2")
-    once, refusals = AwsConnection._once, [1, 2]
+    once, refusals = AwsConnection._perform, [1, 2]
 
-    def stopping(self: Any, asked: dict[str, Any]) -> Any:
-        if asked["Action"] == "StartInstances" and refusals:
+    def stopping(self: Any, action: str, *more: Any, **options: Any) -> Any:
+        if action == "StartInstances" and refusals:
             refusals.pop()
             raise refused(Refusal("IncorrectInstanceState", "it cannot be started", "ec2:StartInstances", 400))
-        return once(self, asked)
+        return once(self, action, *more, **options)
 
-    monkeypatch.setattr(AwsConnection, "_once", stopping)
+    monkeypatch.setattr(AwsConnection, "_perform", stopping)
     assert (cluster.up(), refusals) == (1, [])
     assert live.stopped_nodes(cluster.services, cluster.topology) == []
 

@@ -104,7 +104,7 @@ def test_a_stopped_node_is_resized_and_started(account: StrictAccount) -> None:
     before = planned.found["node", "master-1"]
     assert str(planned.plan.steps[-1]).endswith('size "m6i.large", not "m6i.xlarge"; it will be stopped and started')
     assert (planned.costs.now.sizes, planned.costs.idle.sizes) == (("m6i.large",), ("m6i.xlarge",))
-    services.ec2.connection.invoke("StopInstances", InstanceId=[before.id])
+    services.ec2.connection.invoke("StopInstances", InstanceIds=[before.id])
     up_down.up(services, larger, quiet, wait=False)
     after = preview.make_plan(services, larger)
     node = after.found["node", "master-1"]

@@ -15,7 +15,6 @@ from botocore.exceptions import ClientError
 from botocore.utils import InstanceMetadataFetcher
 
 from primetime.core.paths import REPO
-from primetime.drivers.aws.credentials import from_role
 from primetime.drivers.aws.metadata import Metadata
 from primetime.topology import parse
 from primetime.topology.ec2 import app_role
@@ -74,8 +73,9 @@ def test_the_app_has_its_bucket_but_not_the_key(account):
         metadata = Metadata({"AWS_EC2_METADATA_SERVICE_ENDPOINT": proxy.url})  # as the message service asks
         assert metadata.get("instance-id").startswith("i-") and metadata.get("identity-credentials/ec2/info") is None
         assert PROGRAM["fetch"]("GET", proxy.url + PROGRAM["CREDENTIALS"] + proxy.role, {})[1] == b""  # no token
-        session, account.proxy.faults = from_role(metadata), lambda _: "throttled"
-        assert not proxy.renew() and from_role(metadata) == session
+        role = f"iam/security-credentials/{proxy.role}"
+        session, account.proxy.faults = metadata.get(role), lambda _: "throttled"
+        assert not proxy.renew() and metadata.get(role) == session and "AccessKeyId" in session
 
 
 @pytest.mark.release

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from primetime.core.paths import REPO
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import NEW
 from primetime.providers.ec2.resources.existing import aws
 from tests.support import evening
@@ -54,7 +54,7 @@ class Attached:
 @pytest.fixture
 def volume(moto: Moto, tmp_path: Path) -> Iterator[Attached]:
     marks = tagged("volume", {NEW: "yes"})
-    name = aws(REGION).ec2.connection.invoke("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **marks)["volumeId"]
+    name = aws(REGION).ec2.connection.invoke("CreateVolume", AvailabilityZone=f"{REGION}a", Size=1, **marks)["VolumeId"]
     with new_volume(tmp_path / "volume") as device:
         (tmp_path / f"nvme-Amazon_Elastic_Block_Store_{name.replace('-', '')}").symlink_to(device)
         yield Attached(name, device, tmp_path)

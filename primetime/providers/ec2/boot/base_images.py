@@ -46,7 +46,7 @@ def choose_base_images(
 def describe(services: Aws, image: str) -> Any:
     """EC2's description of an image; None if it does not exist."""
     try:
-        images = services.ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet")
+        images = services.ec2.connection.invoke("DescribeImages", ImageIds=[image]).get("Images")
     except ImageNotFound:
         return None
     return images[0] if images else None
@@ -59,13 +59,13 @@ def with_root_of_image(services: Aws, topology: Topology, template: Mapping[str,
     """
     if topology.image in RELEASES or not (image := describe(services, template["ImageId"])):
         return dict(template)
-    root, *others = template["BlockDeviceMapping"]
-    device = image["rootDeviceName"]
+    root, *others = template["BlockDeviceMappings"]
+    device = image["RootDeviceName"]
     sizes = [
-        disk["ebs"]["volumeSize"] for disk in image.get("blockDeviceMapping") or [] if disk["deviceName"] == device
+        disk["Ebs"]["VolumeSize"] for disk in image.get("BlockDeviceMappings") or [] if disk["DeviceName"] == device
     ]
     volume = root["Ebs"] | {"VolumeSize": max([root["Ebs"]["VolumeSize"], *map(int, sizes)])}
-    return {**template, "BlockDeviceMapping": [{"DeviceName": device, "Ebs": volume}, *others]}
+    return {**template, "BlockDeviceMappings": [{"DeviceName": device, "Ebs": volume}, *others]}
 
 
 def tag_value(release: str, image: str, size: str) -> str:
@@ -85,14 +85,14 @@ def newest(services: Aws, release: str, kind: str) -> str:
     """The id of Debian's newest image of a release and an architecture."""
     name_pattern = f"debian-{RELEASES[release]}-{kind}-*"
     filters = ec2_filters({"name": name_pattern, "state": "available"})
-    answer = services.ec2.connection.invoke("DescribeImages", Owner=[DEBIAN], Filter=filters)
-    images = sorted(answer.get("imagesSet") or [], key=lambda image: str(image.get("creationDate")))
+    answer = services.ec2.connection.invoke("DescribeImages", Owners=[DEBIAN], Filters=filters)
+    images = sorted(answer.get("Images") or [], key=lambda image: str(image.get("CreationDate")))
     if not images:
         raise PrimetimeError(
             f"Debian's account ({DEBIAN}) has no image {name_pattern} in {services.ec2.region_name}",
             hint="set an image id in the topology, image: ami-...",
         )
-    return str(images[-1]["imageId"])
+    return str(images[-1]["ImageId"])
 
 
 def baked(found: Mapping[Key, ExistingResource], bases: Mapping[str, str]) -> dict[str, str]:

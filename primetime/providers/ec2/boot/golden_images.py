@@ -17,7 +17,7 @@ from primetime.core.messages.progress import Progress
 from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyExists, InUse
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.drivers.aws.tags import OWNER, SPOOL_DEVICE
 from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.ec2.boot.base_images import RELEASES, choose_base_images
@@ -63,9 +63,9 @@ def remove_snapshots(
 def list_snapshots(services: Aws, topology: str) -> list[str]:
     """Ids of the snapshots that belong to a topology's images."""
     answer = services.ec2.connection.invoke(
-        "DescribeSnapshots", Owner=["self"], Filter=ec2_filters({f"tag:{OWNER}": topology})
+        "DescribeSnapshots", OwnerIds=["self"], Filters=ec2_filters({f"tag:{OWNER}": topology})
     )
-    return [each["snapshotId"] for each in answer.get("snapshotSet") or []]
+    return [each["SnapshotId"] for each in answer.get("Snapshots") or []]
 
 
 class _Baker:
@@ -152,18 +152,18 @@ class _Baker:
 
     def _create_image(self, machine: ExistingResource) -> str:
         owner_and_version = {**owner_tags(self._topology, self._group.name), BAKE: self._version, BASE: self._base}
-        specification = [{"ResourceType": kind, "Tag": tags(owner_and_version)} for kind in ("image", "snapshot")]
+        specification = [{"ResourceType": kind, "Tags": tags(owner_and_version)} for kind in ("image", "snapshot")]
         try:
             answer = self._aws.ec2.connection.invoke(
                 "CreateImage",
                 InstanceId=machine.id,
                 Name=f"{self._topology.name}-{self._group.name}-{self._version}",
-                TagSpecification=specification,
+                TagSpecifications=specification,
             )
         # an earlier call succeeded, but its answer was lost; the next look finds the image by its tags
         except AlreadyExists:
             return "the existing image"
-        return str(answer["imageId"])
+        return str(answer["ImageId"])
 
     def _terminate_builder_and_prune_images(self, existing: Mapping[Key, ExistingResource]) -> None:
         """Terminate the machine and remove images that no rollback needs."""
@@ -178,4 +178,4 @@ class _Baker:
         remove_snapshots(self._aws, self._topology.name, [each for each in all_images if each not in old])
 
     def _terminate(self, machine: ExistingResource) -> None:
-        self._aws.ec2.connection.invoke("TerminateInstances", InstanceId=[machine.id])
+        self._aws.ec2.connection.invoke("TerminateInstances", InstanceIds=[machine.id])

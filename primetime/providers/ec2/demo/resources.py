@@ -18,7 +18,7 @@ from primetime.core.waiting import wait_until
 from primetime.drivers.aws.autoscaling import AutoScaleGroup, ScheduledAction
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import AlreadyExists, InUse, NotFound
-from primetime.drivers.aws.query_protocol import tagged, tags, untagged
+from primetime.drivers.aws.parameters import tagged, tags, untagged
 from primetime.inventory.firewall import ANY
 from primetime.providers.ec2.resources.apply import is_delay
 from primetime.providers.ec2.resources.existing import Aws
@@ -69,24 +69,24 @@ class Demo:
 
 def find(services: Aws) -> list[Demo]:
     """All demos of the account in this region, by name."""
-    answer = services.ec2.connection.invoke("DescribeSecurityGroups", Filter=ec2_filters({"tag-key": DEMO}))
+    answer = services.ec2.connection.invoke("DescribeSecurityGroups", Filters=ec2_filters({"tag-key": DEMO}))
     found = []
-    for each in answer.get("securityGroupInfo") or []:
-        marks = untagged(each.get("tagSet"), "key", "value")
+    for each in answer.get("SecurityGroups") or []:
+        marks = untagged(each.get("Tags"))
         group = next(iter(services.scaling.list_auto_scale_groups([PREFIX + marks[DEMO]])), None)
         expires = datetime.fromisoformat(marks[EXPIRES])
-        found.append(Demo(marks[DEMO], marks.get(BY, ""), expires, each["groupId"], group))
+        found.append(Demo(marks[DEMO], marks.get(BY, ""), expires, each["GroupId"], group))
     return sorted(found, key=lambda demo: demo.name)
 
 
 def choose_network(services: Aws, subnet: str) -> tuple[str, list[str]]:
     """The network of a subnet with that subnet, or else the default network with its default subnets."""
     wanted = {"subnet-id": subnet} if subnet else {"default-for-az": "true"}
-    found = services.ec2.connection.invoke("DescribeSubnets", Filter=ec2_filters(wanted)).get("subnetSet")
+    found = services.ec2.connection.invoke("DescribeSubnets", Filters=ec2_filters(wanted)).get("Subnets")
     if not found:
         lacking = f"subnet {subnet}" if subnet else "default network"
         raise UsageError(f"{services.ec2.region_name} has no {lacking}", hint="name a public subnet with --subnet")
-    return found[0]["vpcId"], sorted(each["subnetId"] for each in found)
+    return found[0]["VpcId"], sorted(each["SubnetId"] for each in found)
 
 
 def create(services: Aws, launch: Launch, user_data: str, progress: Progress) -> tuple[str, str]:
@@ -124,15 +124,15 @@ def set_end(services: Aws, demo: Demo, expires: datetime) -> None:
     _schedule_end(services, PREFIX + demo.name, expires)
     marks = {EXPIRES: _format_time(expires)}
     services.scaling.ex_tag_auto_scale_group(PREFIX + demo.name, marks)
-    services.ec2.connection.invoke("CreateTags", ResourceId=[*demo.instances, demo.security_group], Tag=tags(marks))
+    services.ec2.connection.invoke("CreateTags", Resources=[*demo.instances, demo.security_group], Tags=tags(marks))
 
 
 def address_of(services: Aws, instances: Sequence[str]) -> str:
     """The public address of the first running instance; empty if there is none."""
     wanted: dict[str, str | list[str]] = {"instance-id": list(instances), "instance-state-name": "running"}
-    answer = services.ec2.connection.invoke("DescribeInstances", Filter=ec2_filters(wanted)) if instances else {}
-    every = [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
-    return next((str(each["ipAddress"]) for each in every if each.get("ipAddress")), "")
+    answer = services.ec2.connection.invoke("DescribeInstances", Filters=ec2_filters(wanted)) if instances else {}
+    every = [each for one in answer.get("Reservations") or [] for each in one["Instances"]]
+    return next((str(each["PublicIpAddress"]) for each in every if each.get("PublicIpAddress")), "")
 
 
 def remove(services: Aws, name: str, progress: Progress) -> None:
@@ -159,18 +159,18 @@ def remove(services: Aws, name: str, progress: Progress) -> None:
 
 
 def _security_groups(services: Aws, name: str) -> list[str]:
-    answer = services.ec2.connection.invoke("DescribeSecurityGroups", Filter=ec2_filters({f"tag:{DEMO}": name}))
-    return [each["groupId"] for each in answer.get("securityGroupInfo") or []]
+    answer = services.ec2.connection.invoke("DescribeSecurityGroups", Filters=ec2_filters({f"tag:{DEMO}": name}))
+    return [each["GroupId"] for each in answer.get("SecurityGroups") or []]
 
 
 def _security_group(services: Aws, launch: Launch, marks: Mapping[str, str]) -> str:
-    values = {"GroupName": marks["Name"], "GroupDescription": "primetime demo", "VpcId": launch.vpc}
+    values = {"GroupName": marks["Name"], "Description": "primetime demo", "VpcId": launch.vpc}
     try:
         made = services.ec2.connection.invoke("CreateSecurityGroup", **values, **tagged("security-group", marks))
     except AlreadyExists:  # after a lost answer
         problem = f"EC2 does not list the security group {marks['Name']}"
         return wait_until(lambda: _security_groups(services, launch.name), LAUNCH_S, lambda: problem, POLL_S)[0]
-    return str(made["groupId"])
+    return str(made["GroupId"])
 
 
 def _change_rules(services: Aws, verb: str, security_group: str, ports: Sequence[int]) -> None:
@@ -186,8 +186,8 @@ def _build_template(launch: Launch, security_group: str, user_data: str) -> dict
         "UserData": user_data,
         "InstanceInitiatedShutdownBehavior": "terminate",
         "MetadataOptions": {"HttpTokens": "required", "InstanceMetadataTags": "enabled"},
-        "BlockDeviceMapping": [{"DeviceName": "/dev/xvda", "Ebs": disk}],
-        "NetworkInterface": [{"DeviceIndex": 0, "AssociatePublicIpAddress": True, "SecurityGroupId": [security_group]}],
+        "BlockDeviceMappings": [{"DeviceName": "/dev/xvda", "Ebs": disk}],
+        "NetworkInterfaces": [{"DeviceIndex": 0, "AssociatePublicIpAddress": True, "Groups": [security_group]}],
     }
 
 

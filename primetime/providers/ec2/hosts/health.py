@@ -12,7 +12,7 @@ from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
 from primetime.core.waiting import deadline, pause
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.providers.ec2.hosts.node_checks import NodeChecks, has_host_key
 from primetime.providers.ec2.resources.existing import NODE, Aws, ExistingResource, Key
@@ -162,17 +162,17 @@ def healthy_targets(services: Aws, group: ExistingResource, ignored: Collection[
 
 def _missing_nodes(services: Aws, topology: Topology, names: Sequence[str]) -> Iterator[Symptom]:
     """Yield the declared nodes that do not exist. PrimetimeError with EC2's reason if one was terminated."""
-    answer = services.ec2.connection.invoke("DescribeInstances", Filter=ec2_filters({f"tag:{OWNER}": topology.name}))
-    reservations = answer.get("reservationSet") or []
-    instances = [instance for reservation in reservations for instance in reservation["instancesSet"]]
-    instances.sort(key=lambda instance: instance.get("launchTime") or "")
-    latest = {untagged(instance["tagSet"], "key", "value").get(NODE, ""): instance for instance in instances}
+    answer = services.ec2.connection.invoke("DescribeInstances", Filters=ec2_filters({f"tag:{OWNER}": topology.name}))
+    reservations = answer.get("Reservations") or []
+    instances = [instance for reservation in reservations for instance in reservation["Instances"]]
+    instances.sort(key=lambda instance: instance["LaunchTime"])
+    latest = {untagged(instance["Tags"]).get(NODE, ""): instance for instance in instances}
     for name in names:
-        if name in latest and latest[name]["instanceState"]["name"] in ENDED:
-            reason = latest[name].get("stateReason") or {}
-            explanation = reason.get("message") or reason.get("code") or "EC2 gives no reason"
+        if name in latest and latest[name]["State"]["Name"] in ENDED:
+            reason = latest[name].get("StateReason") or {}
+            explanation = reason.get("Message") or reason.get("Code") or "EC2 gives no reason"
             raise PrimetimeError(
-                f"node {name} ({latest[name]['instanceId']}) was terminated: {explanation}",
+                f"node {name} ({latest[name]['InstanceId']}) was terminated: {explanation}",
                 hint=f"fix this, then launch a new one with {topology.command('up', '--yes')}",
             )
         yield Symptom(f"node {name} does not exist yet")

@@ -9,7 +9,7 @@ from typing import Any
 from primetime.core import architectures
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.drivers.aws.tags import DATA_DEVICE, NAME, OWNER, SPOOL_DEVICE
 from primetime.inventory.locator import hosts_down
 from primetime.inventory.model import HostAccess, Inventory, NoHostUp
@@ -31,7 +31,7 @@ def machines(services: Aws, topology: Topology, with_stopped: bool = False) -> l
     every = [
         each
         for each in _describe_instances(services, topology, ALIVE)
-        if each["instanceState"]["name"] not in STOPPED or (with_stopped and _is_fixed(each))
+        if each["State"]["Name"] not in STOPPED or (with_stopped and _is_fixed(each))
     ]
     return sorted(map(_parse_machine, every), key=lambda each: each.name)
 
@@ -45,40 +45,40 @@ def stopped_nodes(services: Aws, topology: Topology) -> list[str]:
 
 def _describe_instances(services: Aws, topology: Topology, states: list[str]) -> list[Mapping[str, Any]]:
     filters = ec2_filters({f"tag:{OWNER}": topology.name, "instance-state-name": states})
-    answer = services.ec2.connection.invoke("DescribeInstances", Filter=filters)
-    return [each for one in answer.get("reservationSet") or [] for each in one["instancesSet"]]
+    answer = services.ec2.connection.invoke("DescribeInstances", Filters=filters)
+    return [each for one in answer.get("Reservations") or [] for each in one["Instances"]]
 
 
 def _is_fixed(plain: Mapping[str, Any]) -> bool:
-    return NODE in untagged(plain["tagSet"], "key", "value")
+    return NODE in untagged(plain["Tags"])
 
 
 def _parse_machine(plain: Mapping[str, Any]) -> Machine:
-    tags = untagged(plain["tagSet"], "key", "value")
-    name = tags.get(NODE) or f"{tags[NAME]}-{plain['instanceId']}"
+    tags = untagged(plain["Tags"])
+    name = tags.get(NODE) or f"{tags[NAME]}-{plain['InstanceId']}"
     group = name.rpartition("-")[0] if NODE in tags else tags[NAME]
-    public = plain.get("ipAddress") or ""
-    zone = plain["placement"]["availabilityZone"]
+    public = plain.get("PublicIpAddress") or ""
+    zone = plain["Placement"]["AvailabilityZone"]
     return Machine(
-        plain["instanceId"],
+        plain["InstanceId"],
         name,
         group,
-        plain["privateIpAddress"],
+        plain["PrivateIpAddress"],
         public,
         zone,
         attached_volume(plain),
         BAKE in tags,
         attached_volume(plain, DATA_DEVICE),
-        architecture=architectures.of_size(plain["instanceType"]),
+        architecture=architectures.of_size(plain["InstanceType"]),
         release=tags.get(RELEASE, ""),
     )
 
 
 def attached_volume(plain: Mapping[str, Any], device: str = SPOOL_DEVICE) -> str:
     """The volume attached to an instance as `device`, by default its spool; empty if there is none."""
-    for each in plain.get("blockDeviceMapping") or []:
-        if each["deviceName"] == device and each.get("ebs"):
-            return str(each["ebs"]["volumeId"])
+    for each in plain.get("BlockDeviceMappings") or []:
+        if each["DeviceName"] == device and each.get("Ebs"):
+            return str(each["Ebs"]["VolumeId"])
     return ""
 
 

@@ -64,9 +64,9 @@ class NodeChecks:
     def _was_just_created(self, instance: str) -> bool:
         """Decided at the first look. A start resets the launch time, but not the time at which disks were attached."""
         if instance not in self._is_new:
-            answer = self._services.ec2.connection.invoke("DescribeInstances", InstanceId=[instance])
-            plain = answer["reservationSet"][0]["instancesSet"][0]
-            attached = [each["ebs"]["attachTime"] for each in plain.get("blockDeviceMapping") or [] if each.get("ebs")]
-            created = min(map(datetime.fromisoformat, [plain["launchTime"], *attached]))
+            answer = self._services.ec2.connection.invoke("DescribeInstances", InstanceIds=[instance])
+            plain = answer["Reservations"][0]["Instances"][0]
+            attached = [each["Ebs"]["AttachTime"] for each in plain.get("BlockDeviceMappings") or [] if each.get("Ebs")]
+            created = min([plain["LaunchTime"], *attached])
             self._is_new[instance] = (datetime.now(UTC) - created).total_seconds() <= self._new_s
         return self._is_new[instance]

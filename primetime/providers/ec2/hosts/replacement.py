@@ -11,7 +11,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.messages.progress import Progress
 from primetime.core.waiting import wait_while
 from primetime.drivers.aws.errors import InUse
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.inventory.model import Inventory
 from primetime.inventory.only_copies import OnlyCopy
 from primetime.maintenance.replacement import list_unkept
@@ -55,9 +55,9 @@ class Ec2Machines:
         if has_begun:
             values = self._found["node", node.name].values
             self._turn = outdated_nodes.Turn(node.name, values["zone"], values["address"])
-            invoke("CreateTags", ResourceId=[template], Tag=tags({REPLACING: " ".join(self._turn)}))
+            invoke("CreateTags", Resources=[template], Tags=tags({REPLACING: " ".join(self._turn)}))
         else:
-            invoke("DeleteTags", ResourceId=[template], Tag=[{"Key": REPLACING}])
+            invoke("DeleteTags", Resources=[template], Tags=[{"Key": REPLACING}])
 
     def prepare(self, inventory: Inventory, node: NodeSpec, roles: Record) -> list[OnlyCopy]:
         ask = f'for path in {shlex.join(data_dirs(node.groups))}; do mountpoint -q "$path" || echo "$path"; done'

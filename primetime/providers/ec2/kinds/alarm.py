@@ -7,7 +7,7 @@ from types import MappingProxyType
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.cloudwatch import AT_ONCE
-from primetime.drivers.aws.query_protocol import tags, untagged
+from primetime.drivers.aws.parameters import tags, untagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Tagged, Wanted
 from primetime.providers.ec2.kinds.scaling_policy import list_policies
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow, of_service

@@ -15,7 +15,7 @@ from primetime.core.waiting import wait_for
 from primetime.drivers.aws.acm import ISSUED, PENDING
 from primetime.drivers.aws.acm import Certificate as CertificateState
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.drivers.aws.route53 import Record, host_name
 from primetime.drivers.aws.tags import CERTIFIED, NAME, OWNER
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Tagged, Wanted

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import InUse, TokenSpent
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.drivers.aws.tags import DATA_DEVICE, NEW, OWNER
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import of_service
@@ -31,7 +31,7 @@ class Disk(Kind):
     reads = ("ec2:DescribeVolumes", "ec2:GetEbsDefaultKmsKeyId")
     creates = ("ec2:CreateVolume",)
     changes = of_service("ec2", "ModifyVolume", "AttachVolume", "DetachVolume", "DeleteVolume")
-    ec2_lists = (("DescribeVolumes", "volumeSet", "volumeId"),)
+    ec2_lists = (("DescribeVolumes", "Volumes", "VolumeId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         for node, group, zone in wanted.placed_nodes():
@@ -40,7 +40,7 @@ class Disk(Kind):
                 yield Resource(Attachment.name, node.name, {"attached": True})
 
     def properties(self, topology: Topology, resource: Resource) -> Properties:
-        return {"volumeType": "gp3", "encrypted": True, "availabilityZone": resource.details["zone"]}
+        return {"VolumeType": "gp3", "Encrypted": True, "AvailabilityZone": resource.details["zone"]}
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
         for each in lookup.aws.volumes.list_volumes({OWNER: lookup.topology}):
@@ -49,7 +49,7 @@ class Disk(Kind):
                 yield ExistingResource(self.name, name, each.id, {"gb": each.gb}, extra=each, properties=each.extra)
                 if each.instance:
                     values = {"attached": True}
-                    place = {"instanceId": each.instance, "device": each.device}
+                    place = {"InstanceId": each.instance, "Device": each.device}
                     yield ExistingResource(Attachment.name, name, each.id, values, extra=each, properties=place)
             elif is_orphan(each):
                 yield ExistingResource(Spool.name, each.id, each.id, extra=each)
@@ -90,7 +90,7 @@ class Attachment(Kind):
     is_counted = False
 
     def properties(self, topology: Topology, resource: Resource) -> Properties:
-        return {"instanceId": resource.name, "device": DATA_DEVICE}
+        return {"InstanceId": resource.name, "Device": DATA_DEVICE}
 
     def apply(self, context: StepContext, step: Step) -> None:
         """Attach the disk to the machine that has its name now; wait if that is still launching."""
@@ -140,8 +140,8 @@ def _create_disk(context: StepContext, name: str, zone: str, gb: int) -> str:
                 ClientToken=token,
                 **tagged("volume", {**context.tags(name), NODE: name, NEW: "yes"}),
             )
-            if made.get("status") not in DELETED:
-                return str(made["volumeId"])
+            if made.get("State") not in DELETED:
+                return str(made["VolumeId"])
         except TokenSpent:  # its volume was deleted, or an interrupted run has created it with another size
             for volume in context.aws.volumes.list_volumes({OWNER: context.topology.name, NODE: name}):
                 if volume.state not in DELETED:

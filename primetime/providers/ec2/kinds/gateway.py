@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import of_service
 from primetime.providers.ec2.resources.cloudformation_values import Json, entry, logical_id, ref, tag_list
@@ -26,7 +26,7 @@ class Gateway(Kind):
     creates = ("ec2:CreateInternetGateway",)
     changes = of_service("ec2", "AttachInternetGateway", "DetachInternetGateway", "DeleteInternetGateway")
     is_of_own_network = True
-    ec2_lists = (("DescribeInternetGateways", "internetGatewaySet", "internetGatewayId"),)
+    ec2_lists = (("DescribeInternetGateways", "InternetGateways", "InternetGatewayId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         if wanted.has_own_network:
@@ -34,18 +34,18 @@ class Gateway(Kind):
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
         networks = [network.id for network in lookup.of_kind("network")]
-        for each, name in lookup.describe("DescribeInternetGateways", "internetGatewaySet"):
-            attached = [one["vpcId"] for one in each.get("attachmentSet") or []]
+        for each, name in lookup.describe("DescribeInternetGateways", "InternetGateways"):
+            attached = [one["VpcId"] for one in each.get("Attachments") or []]
             within = attached[0] if attached else ""
             values = {"attached": within in (networks or attached)}  # a new network may not be listed yet
-            yield ExistingResource(self.name, name, each["internetGatewayId"], values, extra=attached, within=within)
+            yield ExistingResource(self.name, name, each["InternetGatewayId"], values, extra=attached, within=within)
 
     def apply(self, context: StepContext, step: Step) -> str:
         if step.resource.key not in context.ids:
             made = context.invoke(
                 "CreateInternetGateway", **tagged("internet-gateway", context.tags(step.resource.name))
             )
-            context.ids[step.resource.key] = made["internetGateway"]["internetGatewayId"]
+            context.ids[step.resource.key] = made["InternetGateway"]["InternetGatewayId"]
         gateway_id = context.id_of("gateway")
         context.invoke("AttachInternetGateway", InternetGatewayId=gateway_id, VpcId=context.id_of("network"))
         return gateway_id

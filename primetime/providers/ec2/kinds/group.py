@@ -77,7 +77,7 @@ class Group(Kind):
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
         for group in lookup.aws.scaling.list_auto_scale_groups(ex_tags={OWNER: lookup.topology}):
             sizes = tuple(member.size for member in group.members)
-            inherited = [tag["Key"] for tag in group.extra["Tags"] if tag.get("PropagateAtLaunch") == "true"]
+            inherited = [tag["Key"] for tag in group.extra["Tags"] if tag.get("PropagateAtLaunch")]
             properties = {**group.extra, "Tags": group.tags, "PropagateAtLaunch": inherited}
             values = _group_values(group)
             yield ExistingResource(self.name, group.tags[NAME], group.name, values, sizes, group, properties=properties)
@@ -233,7 +233,7 @@ def _group_values(group: AutoScaleGroup) -> dict[str, Any]:
     """The group's values. `min` is the tag that guards read. The step `size` compares the real minimum."""
     subnets = (group.extra.get("VPCZoneIdentifier") or "").split(",")
     mix = group.extra.get("MixedInstancesPolicy") or {}
-    share = (mix.get("InstancesDistribution") or {}).get("OnDemandPercentageAboveBaseCapacity", "100")
+    share = (mix.get("InstancesDistribution") or {}).get("OnDemandPercentageAboveBaseCapacity", 100)
     overrides = (mix.get("LaunchTemplate") or {}).get("Overrides") or []
     return {
         "min": int(group.tags.get(DECLARED_MIN, group.min_size)),
@@ -241,7 +241,7 @@ def _group_values(group: AutoScaleGroup) -> dict[str, Any]:
         "subnets": tuple(subnet for subnet in subnets if subnet),
         "targets": tuple(group.extra.get("TargetGroupARNs") or ()),
         "sizes": tuple(each["InstanceType"] for each in overrides),
-        "spot": f"{100 - int(share)}%",
+        "spot": f"{100 - share}%",
     }
 
 

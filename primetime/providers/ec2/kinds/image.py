@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Iterator, Mapping
 
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import tagged, untagged
+from primetime.drivers.aws.parameters import tagged, untagged
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.providers.ec2.kinds.kind import Kind, Lookup
 from primetime.providers.ec2.kinds.node import list_instances, read_instance
@@ -27,7 +26,7 @@ class Baking(Kind):
                 yield read_instance(self.name, marks[NAME], instance, marks, version=marks[BAKE])
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
-        services.ec2.connection.invoke("TerminateInstances", InstanceId=[thing.id])
+        services.ec2.connection.invoke("TerminateInstances", InstanceIds=[thing.id])
 
 
 class Image(Kind):
@@ -37,18 +36,18 @@ class Image(Kind):
     reads = ("ec2:DescribeImages", "ec2:DescribeSnapshots")
     creates = ("ec2:CreateImage",)
     changes = ("ec2:DeregisterImage", "ec2:DeleteSnapshot")
-    ec2_lists = (("DescribeImages", "imagesSet", "imageId"), ("DescribeSnapshots", "snapshotSet", "snapshotId"))
+    ec2_lists = (("DescribeImages", "Images", "ImageId"), ("DescribeSnapshots", "Snapshots", "SnapshotId"))
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
         filters = ec2_filters({f"tag:{OWNER}": lookup.topology})
-        answer = lookup.aws.ec2.connection.invoke("DescribeImages", Owner=["self"], Filter=filters)
-        for each in answer.get("imagesSet") or []:
-            marks = untagged(each.get("tagSet"), "key", "value")
-            values = {"group": marks[NAME], "base": marks.get(BASE, ""), "state": each["imageState"]}
-            values["made"] = each.get("creationDate") or ""
-            disks = [one["ebs"]["snapshotId"] for one in each.get("blockDeviceMapping") or [] if one.get("ebs")]
+        answer = lookup.aws.ec2.connection.invoke("DescribeImages", Owners=["self"], Filters=filters)
+        for each in answer.get("Images") or []:
+            marks = untagged(each.get("Tags"))
+            values = {"group": marks[NAME], "base": marks.get(BASE, ""), "state": each["State"]}
+            values["made"] = each.get("CreationDate") or ""
+            disks = [one["Ebs"]["SnapshotId"] for one in each.get("BlockDeviceMappings") or [] if one.get("Ebs")]
             name = f"{marks[NAME]}/{marks.get(BAKE, '')}"
-            yield ExistingResource(self.name, name, each["imageId"], values, extra=disks)
+            yield ExistingResource(self.name, name, each["ImageId"], values, extra=disks)
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
         services.ec2.connection.invoke("DeregisterImage", ImageId=thing.id)
@@ -67,7 +66,7 @@ def run_baking(
         ImageId=image,
         LaunchTemplate={"LaunchTemplateId": context.id_of("template", group.name), "Version": "$Latest"},
         SubnetId=context.subnets()[0],
-        BlockDeviceMapping=[without] if group.spool_gb else None,
-        UserData=base64.b64encode(user_data_for(context, boot).encode()).decode(),
+        BlockDeviceMappings=[without] if group.spool_gb else None,
+        UserData=user_data_for(context, boot),
         **tagged("instance", marks),
     )

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Any, ClassVar, Literal, TypeVar, cast
 
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.drivers.aws.tags import NAME, OWNER
 from primetime.providers.ec2.policies.grant import Grant, Statement
 from primetime.providers.ec2.resources.cloudformation_values import Json
@@ -161,9 +161,9 @@ class Lookup:
 
     def describe(self, action: str, into: str) -> Iterator[tuple[Any, str]]:
         """(description, primetime:name) of each resource of EC2 with the topology's tag."""
-        answer = self.aws.ec2.connection.invoke(action, Filter=ec2_filters({f"tag:{OWNER}": self.topology}))
+        answer = self.aws.ec2.connection.invoke(action, Filters=ec2_filters({f"tag:{OWNER}": self.topology}))
         for each in answer.get(into) or []:
-            yield each, untagged(each.get("tagSet"), "key", "value").get(NAME, "")
+            yield each, untagged(each.get("Tags")).get(NAME, "")
 
 
 @dataclass(frozen=True)

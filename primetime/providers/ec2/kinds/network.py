@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow, of_service
 from primetime.providers.ec2.resources import guard_duty
@@ -22,19 +22,19 @@ class Network(Kind):
     creates = ("ec2:CreateVpc",)
     changes = ("ec2:DeleteVpc",)
     is_of_own_network = True
-    ec2_lists = (("DescribeVpcs", "vpcSet", "vpcId"),)
+    ec2_lists = (("DescribeVpcs", "Vpcs", "VpcId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         if wanted.has_own_network:
             yield Resource(self.name, wanted.topology.name, {"cidr": wanted.cloud.network})
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
-        for each, name in lookup.describe("DescribeVpcs", "vpcSet"):
-            yield ExistingResource(self.name, name, each["vpcId"], {"cidr": each["cidrBlock"]})
+        for each, name in lookup.describe("DescribeVpcs", "Vpcs"):
+            yield ExistingResource(self.name, name, each["VpcId"], {"cidr": each["CidrBlock"]})
 
     def apply(self, context: StepContext, step: Step) -> str:
         marks = tagged("vpc", context.tags(step.resource.name))
-        return str(context.invoke("CreateVpc", CidrBlock=step.resource.values["cidr"], **marks)["vpc"]["vpcId"])
+        return str(context.invoke("CreateVpc", CidrBlock=step.resource.values["cidr"], **marks)["Vpc"]["VpcId"])
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
         with guard_duty.clearing_if_in_use(services.ec2, thing.id):

@@ -7,7 +7,7 @@ from typing import Any
 
 from primetime.core import architectures
 from primetime.drivers.aws.ec2 import ec2_filters
-from primetime.drivers.aws.query_protocol import tagged, untagged
+from primetime.drivers.aws.parameters import tagged, untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.kinds.template import METADATA_OPTIONS
@@ -15,7 +15,7 @@ from primetime.providers.ec2.policies.grant import Grant, Statement, allow, of_s
 from primetime.providers.ec2.resources.cloudformation_values import Json, entry, ref, tag_list, when_attached
 from primetime.providers.ec2.resources.existing import ALIVE, BAKE, NODE, RELEASE, STACK, Aws, ExistingResource, Origin
 from primetime.providers.ec2.resources.resize import resize, start
-from primetime.providers.ec2.resources.resource import Properties, Resource, Step, as_described
+from primetime.providers.ec2.resources.resource import Properties, Resource, Step
 from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
@@ -33,8 +33,8 @@ class Node(Kind):
         *of_service("ec2", "GetConsoleOutput", "RebootInstances"),  # by hand, for a silent host
     )
     ec2_lists = (
-        ("DescribeInstances", "reservationSet", "instanceId"),
-        ("DescribeNetworkInterfaces", "networkInterfaceSet", "networkInterfaceId"),
+        ("DescribeInstances", "Reservations", "InstanceId"),
+        ("DescribeNetworkInterfaces", "NetworkInterfaces", "NetworkInterfaceId"),
     )
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
@@ -48,9 +48,9 @@ class Node(Kind):
     def properties(self, topology: Topology, resource: Resource) -> Properties:
         group = resource.details["group"]
         return {
-            "groupSet": frozenset({group}),
-            "metadataOptions": as_described(METADATA_OPTIONS),
-            "iamInstanceProfile": ec2_names.role(topology.region, topology.name, group),
+            "SecurityGroups": frozenset({group}),
+            "MetadataOptions": METADATA_OPTIONS,
+            "IamInstanceProfile": ec2_names.role(topology.region, topology.name, group),
         }
 
     def created_with(self, resource: Resource) -> str:
@@ -94,7 +94,7 @@ class Node(Kind):
         """Remove the termination protection, which guards against mistakes, then terminate."""
         invoke = services.ec2.connection.invoke
         invoke("ModifyInstanceAttribute", InstanceId=thing.id, DisableApiTermination={"Value": False})
-        invoke("TerminateInstances", InstanceId=[thing.id])
+        invoke("TerminateInstances", InstanceIds=[thing.id])
 
     def export(self, topology: Topology, resource: Resource) -> dict[str, Json]:
         group = resource.details["group"]
@@ -127,22 +127,22 @@ class Release(Kind):
 def list_instances(lookup: Lookup) -> list[tuple[Any, dict[str, str]]]:
     """The descriptions of the nodes, and of the machines that become images, each with its tags."""
     filters = ec2_filters({f"tag:{OWNER}": lookup.topology, "tag-key": [NODE, BAKE], "instance-state-name": ALIVE})
-    answer = lookup.aws.ec2.connection.invoke("DescribeInstances", Filter=filters)
+    answer = lookup.aws.ec2.connection.invoke("DescribeInstances", Filters=filters)
     instances = []
-    for reservation in answer.get("reservationSet") or []:
-        instances += [(each, untagged(each["tagSet"], "key", "value")) for each in reservation["instancesSet"]]
+    for reservation in answer.get("Reservations") or []:
+        instances += [(each, untagged(each["Tags"])) for each in reservation["Instances"]]
     return instances
 
 
 def read_instance(kind: str, name: str, each: Any, marks: Mapping[str, str], **more: str) -> ExistingResource:
-    size = each["instanceType"]
-    values = {"size": size, "zone": each["placement"]["availabilityZone"]}
-    values |= {"subnet": each.get("subnetId"), "address": each.get("privateIpAddress"), **more}
-    origin = Origin(each.get("imageId", ""), marks.get(RELEASE, ""), STACK in marks)
+    size = each["InstanceType"]
+    values = {"size": size, "zone": each["Placement"]["AvailabilityZone"]}
+    values |= {"subnet": each.get("SubnetId"), "address": each.get("PrivateIpAddress"), **more}
+    origin = Origin(each.get("ImageId", ""), marks.get(RELEASE, ""), STACK in marks)
     properties = {
-        "groupSet": [group["groupId"] for group in each.get("groupSet") or []],
-        "metadataOptions": each.get("metadataOptions"),
-        "iamInstanceProfile": (each.get("iamInstanceProfile") or {}).get("arn", "").rpartition("/")[2] or None,
+        "SecurityGroups": [group["GroupId"] for group in each.get("SecurityGroups") or []],
+        "MetadataOptions": each.get("MetadataOptions"),
+        "IamInstanceProfile": (each.get("IamInstanceProfile") or {}).get("Arn", "").rpartition("/")[2] or None,
     }
-    state = each["instanceState"]["name"]
-    return ExistingResource(kind, name, each["instanceId"], values, (size,), state, "", origin, properties)
+    state = each["State"]["Name"]
+    return ExistingResource(kind, name, each["InstanceId"], values, (size,), state, "", origin, properties)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.kinds.node import list_instances
 from primetime.providers.ec2.resources.existing import NODE, ExistingResource
@@ -26,9 +26,9 @@ class Protection(Kind):
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
         for instance, marks in lookup.once(list_instances):
             if NODE in marks and PROTECTED in marks:
-                yield ExistingResource(self.name, marks[NODE], instance["instanceId"], {"from": "termination"})
+                yield ExistingResource(self.name, marks[NODE], instance["InstanceId"], {"from": "termination"})
 
     def apply(self, context: StepContext, step: Step) -> None:
         instance = context.id_of("node", step.resource.name)
         context.invoke("ModifyInstanceAttribute", InstanceId=instance, DisableApiTermination={"Value": True})
-        context.invoke("CreateTags", ResourceId=[instance], Tag=tags({PROTECTED: "yes"}))
+        context.invoke("CreateTags", Resources=[instance], Tags=tags({PROTECTED: "yes"}))

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from types import MappingProxyType
 
 from primetime.drivers.aws.iam import POLICY, Account
-from primetime.drivers.aws.query_protocol import tags, untagged
+from primetime.drivers.aws.parameters import tags, untagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Tagged, Wanted
 from primetime.providers.ec2.policies import iam_policy
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow, of_service

@@ -8,7 +8,7 @@ from functools import partial
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.errors import AlreadyExists, TokenSpent
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.inventory.firewall import ANY
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import of_service
@@ -32,7 +32,7 @@ class Routes(Kind):
         "ec2", "CreateRoute", "ReplaceRoute", "AssociateRouteTable", "DisassociateRouteTable", "DeleteRouteTable"
     )
     is_of_own_network = True
-    ec2_lists = (("DescribeRouteTables", "routeTableSet", "routeTableId"),)
+    ec2_lists = (("DescribeRouteTables", "RouteTables", "RouteTableId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         if wanted.has_own_network:
@@ -40,13 +40,13 @@ class Routes(Kind):
             yield Resource(self.name, wanted.topology.name, {"default": True, "zones": zones})
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
-        for each, name in lookup.describe("DescribeRouteTables", "routeTableSet"):
-            gateways = {route.get("destinationCidrBlock"): route.get("gatewayId") for route in each["routeSet"]}
-            associations = [one for one in each.get("associationSet") or [] if one.get("subnetId")]
-            joined = {one["subnetId"]: one["routeTableAssociationId"] for one in associations}
+        for each, name in lookup.describe("DescribeRouteTables", "RouteTables"):
+            gateways = {route.get("DestinationCidrBlock"): route.get("GatewayId") for route in each["Routes"]}
+            associations = [one for one in each.get("Associations") or [] if one.get("SubnetId")]
+            joined = {one["SubnetId"]: one["RouteTableAssociationId"] for one in associations}
             values = {"default": gateways.get(ANY), "subnets": tuple(joined)}
-            within = each["vpcId"] if joined else ""
-            yield ExistingResource(self.name, name, each["routeTableId"], values, extra=joined, within=within)
+            within = each["VpcId"] if joined else ""
+            yield ExistingResource(self.name, name, each["RouteTableId"], values, extra=joined, within=within)
 
     def apply(self, context: StepContext, step: Step) -> str:
         existing = context.found.get(step.resource.key)
@@ -102,5 +102,5 @@ def _create_route_table(context: StepContext, name: str) -> str:
     for token in context.tokens("routes"):
         with suppress(TokenSpent):  # its table was deleted
             made = context.invoke("CreateRouteTable", VpcId=context.id_of("network"), ClientToken=token, **marks)
-            return str(made["routeTable"]["routeTableId"])
+            return str(made["RouteTable"]["RouteTableId"])
     raise NotAsDeclared("EC2 refuses every client token for the route table", hint="try again tomorrow")

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any
 
-from primetime.drivers.aws.query_protocol import tagged, tags, untagged
+from primetime.drivers.aws.parameters import tagged, tags, untagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow
 from primetime.providers.ec2.resources.cloudformation_values import Json, attribute_of, entry, logical_id, network_id
@@ -18,11 +18,12 @@ from primetime.topology import Topology, cloud_of
 
 BORROWED = "primetime:vpc"  # on a security group: its network is not the topology's own
 Rule = tuple[str, int, str]  # transport, port, source
-_SOURCES = {  # list name in answers → in calls, and the key of the source
-    "groups": ("Groups", "groupId"),
-    "ipRanges": ("IpRanges", "cidrIp"),
-    "ipv6Ranges": ("Ipv6Ranges", "cidrIpv6"),
-    "prefixListIds": ("PrefixListIds", "prefixListId"),
+# the lists of a permission's sources, each with the key that names a source
+_SOURCES = {
+    "UserIdGroupPairs": "GroupId",
+    "IpRanges": "CidrIp",
+    "Ipv6Ranges": "CidrIpv6",
+    "PrefixListIds": "PrefixListId",
 }
 
 
@@ -32,35 +33,35 @@ class SecurityGroup(Kind):
     reads = ("ec2:DescribeSecurityGroups",)
     creates = ("ec2:CreateSecurityGroup",)
     changes = ("ec2:DeleteSecurityGroup",)
-    ec2_lists = (("DescribeSecurityGroups", "securityGroupInfo", "groupId"),)
+    ec2_lists = (("DescribeSecurityGroups", "SecurityGroups", "GroupId"),)
 
     def declared(self, wanted: Wanted) -> list[Resource]:
         vpc = wanted.cloud.vpc
         return [Resource(self.name, group.name, {"vpc": vpc.id if vpc else None}) for group in wanted.cloud.groups]
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
-        every = list(lookup.describe("DescribeSecurityGroups", "securityGroupInfo"))
-        names = {each["groupId"]: name for each, name in every}
+        every = list(lookup.describe("DescribeSecurityGroups", "SecurityGroups"))
+        names = {each["GroupId"]: name for each, name in every}
         for each, name in every:
-            marks = untagged(each.get("tagSet"), "key", "value")
-            values = {"vpc": each["vpcId"] if BORROWED in marks else None}
-            yield ExistingResource(self.name, name, each["groupId"], values, origin=Origin(is_of_stack=STACK in marks))
+            marks = untagged(each.get("Tags"))
+            values = {"vpc": each["VpcId"] if BORROWED in marks else None}
+            yield ExistingResource(self.name, name, each["GroupId"], values, origin=Origin(is_of_stack=STACK in marks))
             rules = dict(
-                rule for permission in each.get("ipPermissions") or [] for rule in read_rules(permission, names)
+                rule for permission in each.get("IpPermissions") or [] for rule in read_rules(permission, names)
             )
             if rules:
-                yield ExistingResource(Rules.name, name, each["groupId"], {"rules": tuple(sorted(rules))}, extra=rules)
+                yield ExistingResource(Rules.name, name, each["GroupId"], {"rules": tuple(sorted(rules))}, extra=rules)
 
     def apply(self, context: StepContext, step: Step) -> str:
         name = step.resource.name
         made = context.invoke(
             "CreateSecurityGroup",
             GroupName=context.resource_name(name),
-            GroupDescription=f"primetime {context.topology.name} {name}",
+            Description=f"primetime {context.topology.name} {name}",
             VpcId=context.id_of("network"),
             **tagged("security-group", _tags(context.topology, name)),
         )
-        return str(made["groupId"])
+        return str(made["GroupId"])
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
         services.ec2.connection.invoke("DeleteSecurityGroup", GroupId=thing.id)
@@ -86,7 +87,7 @@ class Rules(Kind):
     if_undeclared = "remove"
     changes = ("ec2:AuthorizeSecurityGroupIngress", "ec2:RevokeSecurityGroupIngress")
     retags = MappingProxyType({"ec2:DescribeSecurityGroups": ("ec2:DescribeSecurityGroupRules",)})
-    ec2_lists = (("DescribeSecurityGroupRules", "securityGroupRuleSet", "securityGroupRuleId"),)
+    ec2_lists = (("DescribeSecurityGroupRules", "SecurityGroupRules", "SecurityGroupRuleId"),)
 
     def declared(self, wanted: Wanted) -> list[Resource]:
         by_group = ingress(wanted.topology, wanted.cloud, wanted.opened)
@@ -152,17 +153,17 @@ def _tags(topology: Topology, name: str) -> dict[str, str]:
 
 def _permission(context: StepContext, transport: str, port: int, source: str) -> dict[str, Any]:
     group = context.ids.get(("security-group", source))
-    whom = {"Groups": [{"GroupId": group}]} if group else {"IpRanges": [{"CidrIp": source}]}
+    whom = {"UserIdGroupPairs": [{"GroupId": group}]} if group else {"IpRanges": [{"CidrIp": source}]}
     return {"IpProtocol": transport, "FromPort": port, "ToPort": port, **whom}
 
 
 def read_rules(permission: Mapping[str, Any], names: Mapping[str, str]) -> Iterator[tuple[Rule, dict[str, Any]]]:
     """Return (rule as in plans, permission that revokes it) of all sources, including manual additions."""
-    first, last = (int(permission.get(key) or -1) for key in ("fromPort", "toPort"))
-    transport = permission["ipProtocol"]
+    first, last = (permission.get(key, -1) for key in ("FromPort", "ToPort"))
+    transport = permission["IpProtocol"]
     ports = {"FromPort": first, "ToPort": last} if transport != "-1" else {}
-    for answered, (asked, word) in _SOURCES.items():
-        for each in permission.get(answered) or []:
+    for sources, word in _SOURCES.items():
+        for each in permission.get(sources) or []:
             source = names.get(each[word], each[word]) + (f" (up to port {last})" if last != first else "")
-            wire = {"IpProtocol": transport, **ports, asked: [{f"{word[0].upper()}{word[1:]}": each[word]}]}
+            wire = {"IpProtocol": transport, **ports, sources: [{word: each[word]}]}
             yield (transport, first, source), wire

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from primetime.drivers.aws.query_protocol import tagged
+from primetime.drivers.aws.parameters import tagged
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.resources import guard_duty
 from primetime.providers.ec2.resources.cloudformation_values import Json, entry, ref, tag_list
@@ -23,7 +23,7 @@ class Subnet(Kind):
     creates = ("ec2:CreateSubnet",)
     changes = ("ec2:ModifySubnetAttribute", "ec2:DeleteSubnet")
     is_of_own_network = True
-    ec2_lists = (("DescribeSubnets", "subnetSet", "subnetId"),)
+    ec2_lists = (("DescribeSubnets", "Subnets", "SubnetId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         for zone, cidr in wanted.cloud.subnets().items() if wanted.has_own_network else ():
@@ -31,10 +31,10 @@ class Subnet(Kind):
             yield Resource(Addresses.name, zone, {"public": True})
 
     def found(self, lookup: Lookup) -> Iterator[ExistingResource]:
-        for each, name in lookup.describe("DescribeSubnets", "subnetSet"):
-            yield ExistingResource(self.name, name, each["subnetId"], {"cidr": each["cidrBlock"]}, within=each["vpcId"])
-            if each.get("mapPublicIpOnLaunch") == "true":
-                yield ExistingResource(Addresses.name, name, each["subnetId"], {"public": True})
+        for each, name in lookup.describe("DescribeSubnets", "Subnets"):
+            yield ExistingResource(self.name, name, each["SubnetId"], {"cidr": each["CidrBlock"]}, within=each["VpcId"])
+            if each.get("MapPublicIpOnLaunch"):
+                yield ExistingResource(Addresses.name, name, each["SubnetId"], {"public": True})
 
     def apply(self, context: StepContext, step: Step) -> str:
         made = context.invoke(
@@ -44,7 +44,7 @@ class Subnet(Kind):
             AvailabilityZone=step.resource.name,
             **tagged("subnet", context.tags(step.resource.name)),
         )
-        return str(made["subnet"]["subnetId"])
+        return str(made["Subnet"]["SubnetId"])
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
         with guard_duty.clearing_if_in_use(services.ec2, thing.within):

@@ -11,7 +11,7 @@ from primetime.drivers.aws import load_balancer
 from primetime.drivers.aws.drain_hook import CONNECTION_TAIL_S
 from primetime.drivers.aws.errors import NotFound
 from primetime.drivers.aws.load_balancer import PRESERVE_CLIENT_IP, PROXY_PROTOCOL
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.drivers.aws.tags import NAME
 from primetime.providers.ec2.kinds.balancer import Balancer, list_balancing
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Tagged, Wanted

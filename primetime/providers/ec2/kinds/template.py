@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from primetime.core import distributions
 from primetime.core.ssh.config import key_pair
-from primetime.drivers.aws.query_protocol import tags
+from primetime.drivers.aws.parameters import tags
 from primetime.drivers.aws.tags import NAME, NEW, OWNER, SPOOL_DEVICE
 from primetime.providers.ec2.boot import config_bundle
 from primetime.providers.ec2.boot.base_images import RELEASES, tag_value, with_root_of_image
@@ -47,7 +47,7 @@ class Template(Kind):
     reads = ("ec2:DescribeLaunchTemplates", "ec2:DescribeLaunchTemplateVersions")
     creates = ("ec2:CreateLaunchTemplate",)
     changes = ("ec2:CreateLaunchTemplateVersion", "ec2:DeleteLaunchTemplate")
-    ec2_lists = (("DescribeLaunchTemplates", "launchTemplates", "launchTemplateId"),)
+    ec2_lists = (("DescribeLaunchTemplates", "LaunchTemplates", "LaunchTemplateId"),)
 
     def declared(self, wanted: Wanted) -> Iterator[Resource]:
         for group in wanted.cloud.groups:
@@ -67,7 +67,7 @@ class Template(Kind):
         base = tag_value(context.topology.image, details.pop("base"), details["InstanceType"])
         image_tags = {IMAGE: base, **of_app(context.topology)}
         boot = user_data_for(context, details.pop("boot"))
-        data = {**details, "SecurityGroupId": [context.id_of("security-group", name)], "UserData": boot}
+        data = {**details, "SecurityGroupIds": [context.id_of("security-group", name)], "UserData": boot}
         if step.verb == "make":
             template_tags = {**context.tags(name), **image_tags, DIGEST: f"{digest}@1"}
             token = uuid4().hex  # only for retries: the name prevents a duplicate, and a token outlives its template
@@ -80,21 +80,16 @@ class Template(Kind):
         group = context.found.get(("group", name))
         if group:  # before the digest, which marks the step as done
             record_image(context.aws.scaling, group.extra, details["ImageId"])
-        context.invoke("CreateTags", ResourceId=[existing.id], Tag=tags({**image_tags, DIGEST: f"{digest}@{version}"}))
+        context.invoke("CreateTags", Resources=[existing.id], Tags=tags({**image_tags, DIGEST: f"{digest}@{version}"}))
         return str(existing.id)
 
     def delete(self, services: Aws, thing: ExistingResource) -> None:
         services.ec2.ex_delete_launch_template(thing.extra)
 
     def export(self, topology: Topology, resource: Resource) -> dict[str, Json]:
-        """EC2's API names lists in the singular, CloudFormation in the plural."""
         details = resource.details
-        volumes = [
-            {"ResourceType": specification["ResourceType"], "Tags": specification["Tag"]}
-            for specification in details["TagSpecification"]
-        ]
         settings = {**PARAMETERS_OF_MACHINES, **details["boot"], "region": cloud_of(topology).region}
-        root, *others = details["BlockDeviceMapping"]
+        root, *others = details["BlockDeviceMappings"]
         if topology.image not in RELEASES:
             root = {"DeviceName": {"Ref": "RootDevice"}, "Ebs": root["Ebs"] | {"VolumeSize": {"Ref": "RootGb"}}}
         data = {
@@ -102,7 +97,7 @@ class Template(Kind):
             "InstanceType": details["InstanceType"],
             "MetadataOptions": details["MetadataOptions"],
             "BlockDeviceMappings": [root, *others],
-            "TagSpecifications": volumes,
+            "TagSpecifications": details["TagSpecifications"],
             "SecurityGroupIds": [attribute_of("security-group", resource.name, "GroupId")],
             "IamInstanceProfile": {"Arn": attribute_of("profile", resource.name, "Arn")},
             "UserData": {"Fn::Base64": {"Fn::Sub": packed_user_data(settings | aws_settings(topology))}},
@@ -128,7 +123,7 @@ def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) ->
         spool = {"VolumeType": "gp3", "VolumeSize": group.spool_gb, **cloud.encryption, "DeleteOnTermination": True}
         volumes.append({"DeviceName": SPOOL_DEVICE, "Ebs": spool})
     tags = [{"Key": key, "Value": value} for key, value in owner_tags(topology, group.name).items()]
-    interfaces = [{"ResourceType": "network-interface", "Tag": list(tags)}] if cloud.tags else []
+    interfaces = [{"ResourceType": "network-interface", "Tags": list(tags)}] if cloud.tags else []
     if group.spool_gb:  # a template tags all volumes alike; nothing reads this tag of a root disk
         tags.append({"Key": NEW, "Value": "yes"})
     boot = {
@@ -147,8 +142,8 @@ def template(topology: Topology, cloud: Cloud, group: CloudGroup, image: str) ->
         "ImageId": image,
         "InstanceType": group.sizes[0],
         "MetadataOptions": dict(METADATA_OPTIONS),
-        "BlockDeviceMapping": volumes,
-        "TagSpecification": [{"ResourceType": "volume", "Tag": tags}, *interfaces],
+        "BlockDeviceMappings": volumes,
+        "TagSpecifications": [{"ResourceType": "volume", "Tags": tags}, *interfaces],
         "IamInstanceProfile": {"Name": ec2_names.role(cloud.region, topology.name, group.name)},
         "boot": boot,
     }
@@ -159,7 +154,7 @@ def _tag_release(context: StepContext, group: str, release: str) -> None:
     machines = live.machines(context.aws, context.topology, with_stopped=True)
     untagged = [machine.id for machine in machines if machine.group == group and not machine.release]
     if untagged:
-        context.invoke("CreateTags", ResourceId=untagged, Tag=tags({RELEASE: release}))
+        context.invoke("CreateTags", Resources=untagged, Tags=tags({RELEASE: release}))
 
 
 def public_keys(context: StepContext) -> dict[str, str]:

@@ -13,14 +13,14 @@ from typing import Any, NamedTuple
 from primetime.core.parallel import in_parallel
 from primetime.drivers.aws import iam
 from primetime.drivers.aws.errors import NotFound, PermissionMissing
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.providers.ec2.boot.base_images import RELEASES, with_root_of_image
 from primetime.providers.ec2.boot.user_data import parse_settings, user_data
 from primetime.providers.ec2.planning import stacks
 from primetime.providers.ec2.policies import iam_policy
 from primetime.providers.ec2.policies.documents import list_permissions
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource, Key
-from primetime.providers.ec2.resources.resource import Resource, as_described, digest, group_named
+from primetime.providers.ec2.resources.resource import Resource, digest, group_named
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
 
@@ -104,15 +104,15 @@ class _Reader:
 
     def _read_template(self, resource: Resource, template: ExistingResource) -> Pair:
         data = self._aws.ec2.ex_get_launch_template_data(template.extra)
-        profile = data.get("iamInstanceProfile") or {}
-        encoded = data.get("userData") or ""
+        profile = data.get("IamInstanceProfile") or {}
+        encoded = data.get("UserData") or ""
         settings = parse_settings(encoded)
-        tags = data.get("tagSpecificationSet") or []
+        tags = data.get("TagSpecifications") or []
         actual = {
             **data,
-            "volumes": {each["deviceName"]: each.get("ebs") for each in data.get("blockDeviceMappingSet") or []},
-            "tags": {each["resourceType"]: untagged(each.get("tagSet"), "key", "value") for each in tags},
-            "profile": self._role_in(profile.get("name") or profile.get("arn", "").rpartition("/")[2]),
+            "volumes": {each["DeviceName"]: each.get("Ebs") for each in data.get("BlockDeviceMappings") or []},
+            "tags": {each["ResourceType"]: untagged(each.get("Tags")) for each in tags},
+            "profile": self._role_in(profile.get("Name") or profile.get("Arn", "").rpartition("/")[2]),
             "settings": settings,
             "bootstrap program": "current" if base64.b64decode(encoded) == user_data(settings).encode() else "other",
         }
@@ -122,32 +122,32 @@ class _Reader:
         topology = self._topology
         data = with_root_of_image(self._aws, topology, resource.details)
         security_group = self._found.get(("security-group", resource.name))
-        volumes = {each["DeviceName"]: as_described(each["Ebs"]) for each in data["BlockDeviceMapping"]}
+        volumes = {each["DeviceName"]: dict(each["Ebs"]) for each in data["BlockDeviceMappings"]}
         wanted = {
-            **as_described({key: data[key] for key in ("ImageId", "InstanceType", "MetadataOptions")}),
+            **{key: data[key] for key in ("ImageId", "InstanceType", "MetadataOptions")},
             "volumes": volumes,
-            "tags": {each["ResourceType"]: untagged(each["Tag"]) for each in data["TagSpecification"]},
-            "securityGroupIdSet": [security_group.id if security_group else "a new one"],
+            "tags": {each["ResourceType"]: untagged(each["Tags"]) for each in data["TagSpecifications"]},
+            "SecurityGroupIds": [security_group.id if security_group else "a new one"],
             "profile": data["IamInstanceProfile"]["Name"],
             "settings": {**data["boot"], "bucket": ec2_names.bucket(topology.name, topology.region, self._aws.account)},
         }
         if not self._is_stack:
             wanted["bootstrap program"] = "current"
         elif topology.image in RELEASES:  # CloudFormation chooses the image
-            del wanted["imageId"]
+            del wanted["ImageId"]
         else:  # a parameter of the stack
-            del volumes[data["BlockDeviceMapping"][0]["DeviceName"]]["volumeSize"]
+            del volumes[data["BlockDeviceMappings"][0]["DeviceName"]]["VolumeSize"]
         return wanted
 
     def _read_node(self, resource: Resource, node: ExistingResource) -> Pair:
         properties = dict(node.properties or {})
-        properties["iamInstanceProfile"] = self._role_in(properties["iamInstanceProfile"])
+        properties["IamInstanceProfile"] = self._role_in(properties["IamInstanceProfile"])
         return resource, replace(node, properties=properties)
 
     def _read_protection(self, resource: Resource, node: ExistingResource) -> Pair:
         attribute = "disableApiTermination"
         answer = self._aws.ec2.connection.invoke("DescribeInstanceAttribute", InstanceId=node.id, Attribute=attribute)
-        is_protected = (answer.get(attribute) or {}).get("value") == "true"
+        is_protected = answer.get("DisableApiTermination", {}).get("Value")
         return resource, ExistingResource(*resource.key, node.id, resource.values) if is_protected else None
 
     def _role_in(self, profile: str) -> str:

@@ -132,7 +132,7 @@ def _describe_changes(have: Mapping[str, str], wanted: Mapping[str, str]) -> lis
 
 
 def _declared_properties(data: Mapping[str, Any]) -> dict[str, str]:
-    disks = [(each["DeviceName"], each["Ebs"]["VolumeSize"]) for each in data["BlockDeviceMapping"]]
+    disks = [(each["DeviceName"], each["Ebs"]["VolumeSize"]) for each in data["BlockDeviceMappings"]]
     return _machine_properties(data["ImageId"], data["InstanceType"], disks, data["boot"])
 
 
@@ -141,9 +141,9 @@ def _describe_template(services: Aws, existing: ExistingResource | None) -> dict
     if existing is None:
         return {}
     data = services.ec2.ex_get_launch_template_data(existing.extra)
-    disks = [(each["deviceName"], each["ebs"]["volumeSize"]) for each in data.get("blockDeviceMappingSet") or []]
+    disks = [(each["DeviceName"], each["Ebs"]["VolumeSize"]) for each in data.get("BlockDeviceMappings") or []]
     return _machine_properties(
-        data.get("imageId"), data.get("instanceType"), disks, parse_settings(data.get("userData") or "")
+        data.get("ImageId"), data.get("InstanceType"), disks, parse_settings(data.get("UserData") or "")
     )
 
 

@@ -34,7 +34,7 @@ def _by_id(items: list[Any]) -> dict[Any, Any]:
 
 
 def _is_equal(wanted: Any, actual: Any) -> bool:
-    """AWS answers with texts, and writes some whole numbers with a decimal point."""
+    """AWS has some numbers as texts, and some whole numbers with a decimal point."""
     return _text(wanted).removesuffix(".0") == _text(actual).removesuffix(".0")
 
 

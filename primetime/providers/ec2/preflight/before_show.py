@@ -86,18 +86,18 @@ class Ec2Account:
         names = {machine.id: machine.name for machine in live.machines(self.services, self.topology)}
         try:  # a call takes at most 100 ids, so the filter selects
             answer = self.services.ec2.connection.invoke(
-                "DescribeInstanceStatus", Filter=ec2_filters({"event.code": _EVENTS})
+                "DescribeInstanceStatus", Filters=ec2_filters({"event.code": _EVENTS})
             )
         except PermissionMissing as error:
             problem = f"AWS's announced retirements were not read, because these credentials lack {error.permission}"
             return [Problem(problem, f"grant the policy of {self.topology.command('export', 'iam-policy')}")]
         problems = []
-        for status in (each for each in answer.get("instanceStatusSet") or [] if each["instanceId"] in names):
-            for event in status.get("eventsSet") or []:
-                begins = datetime.fromisoformat(event["notBefore"])
-                is_over = (event.get("description") or "").startswith(("[Completed]", "[Canceled]"))
+        for status in (each for each in answer.get("InstanceStatuses") or [] if each["InstanceId"] in names):
+            for event in status.get("Events") or []:
+                begins = event["NotBefore"]
+                is_over = (event.get("Description") or "").startswith(("[Completed]", "[Canceled]"))
                 if not is_over and (until is None or begins < until):
-                    host = f"{names[status['instanceId']]} from {begins:%Y-%m-%d %H:%M} UTC"
+                    host = f"{names[status['InstanceId']]} from {begins:%Y-%m-%d %H:%M} UTC"
                     hint = f"move the host before the show ({page('hosts/ec2-details.md')}#retired-hosts)"
-                    problems.append(Problem(f"AWS has announced {event['code']} for {host}", hint))
+                    problems.append(Problem(f"AWS has announced {event['Code']} for {host}", hint))
         return problems

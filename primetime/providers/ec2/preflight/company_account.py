@@ -45,9 +45,9 @@ def _fixed_addresses(services: Aws, new: Sequence[Resource], vpc: str, cidrs: Ma
             yield f"address {address} of {node.name} in {zone} {problem}"
         elif vpc:
             filters = ec2_filters({"vpc-id": vpc, "addresses.private-ip-address": address})  # also secondary ones
-            answer = services.ec2.connection.invoke("DescribeNetworkInterfaces", Filter=filters)
-            for user in answer.get("networkInterfaceSet") or []:
-                yield f"address {address} of {node.name} is taken by {user['networkInterfaceId']}: choose a free one"
+            answer = services.ec2.connection.invoke("DescribeNetworkInterfaces", Filters=filters)
+            for user in answer.get("NetworkInterfaces") or []:
+                yield f"address {address} of {node.name} is taken by {user['NetworkInterfaceId']}: choose a free one"
 
 
 def _check_access(topology: Topology) -> Iterator[str]:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from primetime.drivers.aws.query_protocol import untagged
+from primetime.drivers.aws.parameters import untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.topology.ec2.cluster import CloudGroup
 
@@ -74,15 +74,15 @@ def used(ec2: Ec2Driver, topology: str, market: str) -> Used:
     from primetime.drivers.aws.ec2 import ec2_filters  # imported late: a budget needs no driver
 
     answer = ec2.connection.invoke(
-        "DescribeInstances", Filter=ec2_filters({"instance-state-name": ["pending", "running"]})
+        "DescribeInstances", Filters=ec2_filters({"instance-state-name": ["pending", "running"]})
     )
     running = []  # (size, whether it belongs to the topology)
-    for reservation in answer.get("reservationSet") or []:
-        for instance in reservation["instancesSet"]:
-            is_in_market = (instance.get("instanceLifecycle") == SPOT) == (market == SPOT)
-            if _STANDARD.match(instance["instanceType"]) and is_in_market:
-                owner = untagged(instance.get("tagSet"), "key", "value").get(OWNER)
-                running.append((instance["instanceType"], owner == topology))
+    for reservation in answer.get("Reservations") or []:
+        for instance in reservation["Instances"]:
+            is_in_market = (instance.get("InstanceLifecycle") == SPOT) == (market == SPOT)
+            if _STANDARD.match(instance["InstanceType"]) and is_in_market:
+                owner = untagged(instance.get("Tags")).get(OWNER)
+                running.append((instance["InstanceType"], owner == topology))
     cores = _cores(ec2, sorted({size for size, _ in running}))
     own = sum(cores.get(size, 0) for size, is_own in running if is_own)
     others = sum(cores.get(size, 0) for size, is_own in running if not is_own)
@@ -95,7 +95,7 @@ def _cores(ec2: Ec2Driver, sizes: list[str]) -> dict[str, int]:
     cores_by_size = {}
     for first in range(0, len(sizes), _FILTER_VALUES):
         filters = ec2_filters({"instance-type": sizes[first : first + _FILTER_VALUES]})
-        answer = ec2.connection.invoke("DescribeInstanceTypes", Filter=filters)
-        for instance_type in answer.get("instanceTypeSet") or []:
-            cores_by_size[instance_type["instanceType"]] = int(instance_type["vCpuInfo"]["defaultVCpus"])
+        answer = ec2.connection.invoke("DescribeInstanceTypes", Filters=filters)
+        for instance_type in answer.get("InstanceTypes") or []:
+            cores_by_size[instance_type["InstanceType"]] = int(instance_type["VCpuInfo"]["DefaultVCpus"])
     return cores_by_size

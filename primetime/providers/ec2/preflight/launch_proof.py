@@ -68,7 +68,7 @@ def _launches(
     activities = launch_failures.by_instance(launch_failures.list_activities(services, group.name))
     for instance in dict.fromkeys([*activities, *(member.id for member in group.members)]):
         activity = activities.get(instance, {})
-        if activity and datetime.fromisoformat(activity["StartTime"]) < since:
+        if activity and activity["StartTime"] < since:
             continue
         log = (services.read(topology.name, ec2_names.log(name, instance)) or b"").decode(errors="replace")
         began, results = _BEGAN.search(log), _ENDED.findall(log)

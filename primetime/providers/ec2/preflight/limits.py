@@ -67,9 +67,9 @@ def lacking_addresses(services: Aws, topology: Topology) -> Iterator[Problem]:
         scheduled = (action.min_size or 0 for action in ec2_schedule.actions(cloud, group, datetime.now(UTC)))
         needed += max([ec2_schedule.size_at(cloud, group, datetime.now(UTC)), *scheduled])
     if cloud.vpc:
-        answer = services.ec2.connection.invoke("DescribeSubnets", Filter=ec2_filters({"vpc-id": cloud.vpc.id}))
-        ours = [subnet for subnet in answer.get("subnetSet") or [] if subnet["subnetId"] in cloud.vpc.private]
-        room = sum(int(subnet["availableIpAddressCount"]) for subnet in ours) + len(machines(services, topology))
+        answer = services.ec2.connection.invoke("DescribeSubnets", Filters=ec2_filters({"vpc-id": cloud.vpc.id}))
+        ours = [subnet for subnet in answer.get("Subnets") or [] if subnet["SubnetId"] in cloud.vpc.private]
+        room = sum(int(subnet["AvailableIpAddressCount"]) for subnet in ours) + len(machines(services, topology))
     else:
         taken = RESERVED_ADDRESSES + (BALANCER_ADDRESSES if topology.scaling_groups else 0)
         room = sum(IPv4Network(cidr).num_addresses - taken for cidr in cloud.subnets().values())

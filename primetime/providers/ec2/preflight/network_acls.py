@@ -30,14 +30,14 @@ def blocked(entries: Sequence[Entry], listening: Sequence[int] | None) -> Iterat
 
 def _allows(entries: Sequence[Entry], is_outbound: bool, port: int) -> bool:
     """Whether some public address is allowed before a rule denies all."""
-    for entry in sorted(entries, key=lambda entry: int(entry["ruleNumber"])):
-        ports, cidr = entry.get("portRange") or {}, entry.get("cidrBlock")
-        if (entry["egress"] == "true") != is_outbound or entry["protocol"] not in _TCP or not cidr:
+    for entry in sorted(entries, key=lambda entry: entry["RuleNumber"]):
+        ports, cidr = entry.get("PortRange") or {}, entry.get("CidrBlock")
+        if entry["Egress"] != is_outbound or entry["Protocol"] not in _TCP or not cidr:
             continue
-        if entry["protocol"] != "-1" and not int(ports.get("from") or 0) <= port <= int(ports.get("to") or 65535):
+        if entry["Protocol"] != "-1" and not ports.get("From", 0) <= port <= ports.get("To", 65535):
             continue
-        if entry["ruleAction"] == "allow" and not any(map(IPv4Network(cidr).subnet_of, PRIVATE)):
+        if entry["RuleAction"] == "allow" and not any(map(IPv4Network(cidr).subnet_of, PRIVATE)):
             return True
-        if entry["ruleAction"] == "deny" and cidr == ANY:
+        if entry["RuleAction"] == "deny" and cidr == ANY:
             return False
     return False

@@ -145,14 +145,14 @@ def _check_sizes(services: Aws, topology: Topology, images: Mapping[str, str]) -
     for missing in (image for image, data in descriptions.items() if data is None):
         yield (REFUSED, f"image {missing} does not exist in {services.ec2.region_name}: {hint}")
     if own := descriptions.get(topology.image.rpartition("/")[2]):
-        yield from _check_system(topology, own.get("name") or "")
+        yield from _check_system(topology, own.get("Name") or "")
     for group in groups:
         image = descriptions[images[group.name]]
         for size in group.sizes:
             if size not in known:
                 yield REFUSED, f"size {size} of group {group.name} does not exist in {services.ec2.region_name}"
             else:
-                yield from _fits(group, size, known[size], image["architecture"] if image else "")
+                yield from _fits(group, size, known[size], image["Architecture"] if image else "")
 
 
 def _check_system(topology: Topology, name: str) -> Findings:
@@ -166,11 +166,11 @@ def _check_system(topology: Topology, name: str) -> Findings:
 
 
 def _fits(group: CloudGroup, size: str, known: Mapping[str, Any], architecture: str) -> Findings:
-    supported = known["processorInfo"]["supportedArchitectures"]
+    supported = known["ProcessorInfo"]["SupportedArchitectures"]
     if architecture and architecture not in supported:
         yield REFUSED, f"size {size} of group {group.name} is {' or '.join(supported)}, but its image is {architecture}"
-    cores = int(known["vCpuInfo"]["defaultVCpus"])
-    memory = int(known["memoryInfo"]["sizeInMiB"])
+    cores = int(known["VCpuInfo"]["DefaultVCpus"])
+    memory = int(known["MemoryInfo"]["SizeInMiB"])
     if cores < group.cores or memory < group.memory_mb:
         declared = f"group {group.name} declares {group.cores} and {group.memory_mb}"
         yield WARNED, f"size {size} has {plural(cores, 'core')} and {memory} MB, but {declared}"
@@ -181,10 +181,10 @@ def _check_offers(services: Aws, topology: Topology, made: Sequence[Resource]) -
     cloud = cloud_of(topology)
     sizes = sorted({size for group in cloud.groups for size in group.sizes})
     answer = services.ec2.connection.invoke(
-        "DescribeInstanceTypeOfferings", LocationType="availability-zone", Filter=ec2_filters({"instance-type": sizes})
+        "DescribeInstanceTypeOfferings", LocationType="availability-zone", Filters=ec2_filters({"instance-type": sizes})
     )
     offered = {
-        (offering["instanceType"], offering["location"]) for offering in answer.get("instanceTypeOfferingSet") or []
+        (offering["InstanceType"], offering["Location"]) for offering in answer.get("InstanceTypeOfferings") or []
     }
     for node in (resource for resource in made if resource.kind == "node"):
         if (size := node.values["size"], zone := node.values["zone"]) not in offered:
@@ -240,7 +240,7 @@ def _check_ebs_key(services: Aws, topology: Topology) -> Findings:
     """Whether volumes get a key of the account's own, whose policy primetime cannot judge."""
     if cloud_of(topology).ebs_key:
         return
-    key = services.ec2.connection.invoke("GetEbsDefaultKmsKeyId").get("kmsKeyId") or AWS_EBS_KEY
+    key = services.ec2.connection.invoke("GetEbsDefaultKmsKeyId").get("KmsKeyId") or AWS_EBS_KEY
     if not key.endswith(AWS_EBS_KEY):
         yield (
             WARNED,
@@ -264,7 +264,7 @@ def _check_certificate(services: Aws, arn: str, of_app: tuple[str, ...] = ()) ->
 
 
 def _check_networks(services: Aws) -> Findings:
-    existing = len(services.ec2.connection.invoke("DescribeVpcs").get("vpcSet") or [])
+    existing = len(services.ec2.connection.invoke("DescribeVpcs").get("Vpcs") or [])
     allowed = _read_quota(services, *NETWORKS)
     if existing >= allowed:
         yield (
@@ -277,7 +277,7 @@ def _check_networks(services: Aws) -> Findings:
 def _check_public_access(services: Aws) -> Findings:
     """Only a warning, because an administrator can exclude a network, but not before it exists."""
     answer = services.ec2.connection.invoke("DescribeVpcBlockPublicAccessOptions")
-    mode = answer["vpcBlockPublicAccessOptions"]["internetGatewayBlockMode"]
+    mode = answer["VpcBlockPublicAccessOptions"]["InternetGatewayBlockMode"]
     if mode != "off":
         effect = (
             "no phone reaches a balancer" if mode == "block-ingress" else "no host reaches S3, and no phone a balancer"

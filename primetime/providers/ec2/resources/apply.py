@@ -13,13 +13,13 @@ from libcloud.common.types import InvalidCredsError
 from primetime.core import notices
 from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.paths import page
-from primetime.drivers.aws.credentials import NoCredentials
 from primetime.drivers.aws.errors import (
     AlreadyExists,
     Faulty,
     ImageNotFound,
     NameBusy,
     NoCapacity,
+    NoCredentials,
     NotAws,
     NotFound,
     PermissionMissing,

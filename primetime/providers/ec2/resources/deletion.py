@@ -17,16 +17,16 @@ from primetime.drivers.aws.errors import NotFound, PermissionMissing
 AGREED_S = 30.0  # until EC2's lists and its check of permissions agree
 RETRY_S = 2.0
 _LISTS = {  # prefix of an id → the call that lists it, and its parameter
-    "vpc": ("DescribeVpcs", "VpcId"),
-    "subnet": ("DescribeSubnets", "SubnetId"),
-    "igw": ("DescribeInternetGateways", "InternetGatewayId"),
-    "rtb": ("DescribeRouteTables", "RouteTableId"),
-    "rtbassoc": ("DescribeRouteTables", "Filter"),
-    "sg": ("DescribeSecurityGroups", "GroupId"),
-    "lt": ("DescribeLaunchTemplates", "LaunchTemplateId"),
-    "i": ("DescribeInstances", "InstanceId"),
-    "vol": ("DescribeVolumes", "VolumeId"),
-    "ami": ("DescribeImages", "ImageId"),
+    "vpc": ("DescribeVpcs", "VpcIds"),
+    "subnet": ("DescribeSubnets", "SubnetIds"),
+    "igw": ("DescribeInternetGateways", "InternetGatewayIds"),
+    "rtb": ("DescribeRouteTables", "RouteTableIds"),
+    "rtbassoc": ("DescribeRouteTables", "Filters"),
+    "sg": ("DescribeSecurityGroups", "GroupIds"),
+    "lt": ("DescribeLaunchTemplates", "LaunchTemplateIds"),
+    "i": ("DescribeInstances", "InstanceIds"),
+    "vol": ("DescribeVolumes", "VolumeIds"),
+    "ami": ("DescribeImages", "ImageIds"),
 }
 
 
@@ -51,7 +51,7 @@ def delete_unless_gone(ec2: Ec2Driver, resource: str, delete: Callable[[], objec
 
 def _is_listed(ec2: Ec2Driver, resource: str) -> bool:
     action, name = _LISTS[resource.partition("-")[0]]
-    value: Any = ec2_filters({"association.route-table-association-id": resource}) if name == "Filter" else [resource]
+    value: Any = ec2_filters({"association.route-table-association-id": resource}) if name == "Filters" else [resource]
     try:
         answer = ec2.connection.invoke(action, **{name: value})
     except NotFound:

@@ -59,10 +59,10 @@ class Remover:
         networks = [thing.id for thing in existing.values() if thing.kind == "network"]
         states = ["pending", "running", "shutting-down", "stopping", "stopped"]
         ours = [thing.id for thing in existing.values() if original(thing.kind) in ("node", "baking")]
-        which = {"Name": "vpc-id", "Value": networks} if networks else {"Name": "instance-id", "Value": ours}
-        filters = [which, {"Name": "instance-state-name", "Value": states}]
-        while which["Value"] and (answer := self._invoke("DescribeInstances", Filter=filters).get("reservationSet")):
-            ids = [instance["instanceId"] for one in answer for instance in one["instancesSet"]]
+        which = {"Name": "vpc-id", "Values": networks} if networks else {"Name": "instance-id", "Values": ours}
+        filters = [which, {"Name": "instance-state-name", "Values": states}]
+        while which["Values"] and (answer := self._invoke("DescribeInstances", Filters=filters).get("Reservations")):
+            ids = [instance["InstanceId"] for one in answer for instance in one["Instances"]]
             self._wait(f"instances {', '.join(ids)} still exist", until)
 
     def _wait(self, why: str, until: float) -> None:

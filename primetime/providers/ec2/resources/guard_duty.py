@@ -30,16 +30,16 @@ def clearing_if_in_use(ec2: Ec2Driver, vpc: str) -> Iterator[None]:
 def _clear(ec2: Ec2Driver, vpc: str) -> None:
     invoke = ec2.connection.invoke
     filters = ec2_filters({"vpc-id": vpc, f"tag:{TAG}": "true"})
-    groups = invoke("DescribeSecurityGroups", Filter=filters).get("securityGroupInfo") or []
+    groups = invoke("DescribeSecurityGroups", Filters=filters).get("SecurityGroups") or []
     if not groups:
         return
     try:
-        for endpoint in invoke("DescribeVpcEndpoints", Filter=filters).get("vpcEndpointSet") or []:
-            if endpoint["state"].lower() not in ("deleting", "deleted"):
-                invoke("DeleteVpcEndpoints", VpcEndpointId=[endpoint["vpcEndpointId"]])
+        for endpoint in invoke("DescribeVpcEndpoints", Filters=filters).get("VpcEndpoints") or []:
+            if endpoint["State"].lower() not in ("deleting", "deleted"):
+                invoke("DeleteVpcEndpoints", VpcEndpointIds=[endpoint["VpcEndpointId"]])
         for group in groups:
             with suppress(InUse, NotFound):  # the endpoint needs minutes to release it
-                invoke("DeleteSecurityGroup", GroupId=group["groupId"])
+                invoke("DeleteSecurityGroup", GroupId=group["GroupId"])
     except PermissionMissing as error:
         raise PrimetimeError(
             f"GuardDuty's endpoint and security group block the removal of {vpc}, and you lack {error.permission}",

@@ -74,8 +74,8 @@ def values(kind: str, extra: Mapping[str, Any]) -> dict[str, Any]:
         return {"adds": int(steps[0].get("ScalingAdjustment") or 0)}
     return {
         "queue": queue_of((tracking.get("CustomizedMetricSpecification") or {}).get("Metrics") or []),
-        "each": int(float(tracking["TargetValue"])),
-        "shrinks": str(tracking.get("DisableScaleIn")).lower() != "true",
+        "each": int(tracking["TargetValue"]),
+        "shrinks": not tracking.get("DisableScaleIn"),
     }
 
 

@@ -38,10 +38,10 @@ def resize(context: StepContext, name: str, size: str) -> None:
         hint = f"repair that, or stop {instance} yourself if it is the cause; then run the command again"
         handover.hand_over(await_health(services, topology, context.progress, f"{name} was not resized", hint), node)
         _record_moved_regions(topology, node, name)
-        context.invoke("StopInstances", InstanceId=[instance])
+        context.invoke("StopInstances", InstanceIds=[instance])
     with stating_on_failure(lambda: f"{name} is stopped: {topology.command('up', '--yes')} starts it"):
         when_stopped(context, name, "ModifyInstanceAttribute", InstanceId=instance, InstanceType={"Value": size})
-        when_stopped(context, name, "StartInstances", InstanceId=[instance])
+        when_stopped(context, name, "StartInstances", InstanceIds=[instance])
     if was_running:
         hint = "repair that, then run the command again for the other nodes"
         handover.return_regions(await_health(services, topology, context.progress, f"{name} is now {size}", hint), node)
@@ -53,7 +53,7 @@ def resize(context: StepContext, name: str, size: str) -> None:
 
 def start(context: StepContext, name: str) -> None:
     """Start a stopped node that has its declared type."""
-    when_stopped(context, name, "StartInstances", InstanceId=[context.id_of("node", name)])
+    when_stopped(context, name, "StartInstances", InstanceIds=[context.id_of("node", name)])
     _return_left_regions(context, _node_named(context.topology, name))
 
 

@@ -72,13 +72,6 @@ def digest(data: Mapping[str, Any]) -> str:
     return hashlib.sha256(json.dumps(data, sort_keys=True).encode()).hexdigest()[:16]
 
 
-def as_described(parameters: Any) -> Any:
-    """Parameters of a call, with the keys of EC2's answers, which begin in lower case."""
-    if isinstance(parameters, Mapping):
-        return {key[0].lower() + key[1:]: as_described(value) for key, value in parameters.items()}
-    return parameters
-
-
 def _short(value: Any) -> str:
     if isinstance(value, tuple):
         return " ".join(_short(item) for item in value)

@@ -109,11 +109,9 @@ class StepContext:
         """
         for token in self.tokens(*words):
             try:
-                made = self.invoke("RunInstances", MinCount=1, MaxCount=1, ClientToken=token, **values)["instancesSet"][
-                    0
-                ]
-                if made["instanceState"]["name"] in ALIVE:
-                    return str(made["instanceId"])
+                [made] = self.invoke("RunInstances", MinCount=1, MaxCount=1, ClientToken=token, **values)["Instances"]
+                if made["State"]["Name"] in ALIVE:
+                    return str(made["InstanceId"])
             except TokenSpent:
                 if existing := self.alive(tag, name):
                     return existing
@@ -129,9 +127,9 @@ class StepContext:
             "vpc-id": self.id_of("network"),
             "instance-state-name": ALIVE,
         }
-        answer = self.invoke("DescribeInstances", Filter=ec2_filters(marks))
+        answer = self.invoke("DescribeInstances", Filters=ec2_filters(marks))
         instance_ids = [
-            instance["instanceId"] for one in answer.get("reservationSet") or [] for instance in one["instancesSet"]
+            instance["InstanceId"] for one in answer.get("Reservations") or [] for instance in one["Instances"]
         ]
         return str(instance_ids[0]) if instance_ids else ""
 

@@ -9,13 +9,13 @@ from typing import Any
 
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import NotFound
-from primetime.drivers.aws.query_protocol import tags, untagged
+from primetime.drivers.aws.parameters import tags, untagged
 from primetime.drivers.aws.tags import OWNER
 from primetime.providers.ec2 import kinds
 from primetime.providers.ec2.kinds.kind import Tagged
 from primetime.providers.ec2.resources.existing import ALIVE, Aws, ExistingResource, Key, original
 
-_OF_ACCOUNT = ("DescribeImages", "DescribeSnapshots")  # these also list public ones
+_OF_ACCOUNT = {"DescribeImages": "Owners", "DescribeSnapshots": "OwnerIds"}  # these also list public ones
 
 
 def find_tagged(services: Aws, topology: str, resources: Mapping[Key, ExistingResource]) -> list[Tagged]:
@@ -36,16 +36,16 @@ def find_tagged(services: Aws, topology: str, resources: Mapping[Key, ExistingRe
 
 def _read_tags_of_ec2(services: Aws, topology: str, action: str, into: str, key: str) -> Iterator[Tagged]:
     def resource(plain: Mapping[str, Any]) -> Tagged:
-        which = {"ResourceId": [plain[key]]}
+        which = {"Resources": [plain[key]]}
         return Tagged(
             plain[key],
-            untagged(plain.get("tagSet"), "key", "value"),
-            lambda new: services.ec2.connection.invoke("CreateTags", **which, Tag=tags(new)),
-            lambda keys: services.ec2.connection.invoke("DeleteTags", **which, Tag=[{"Key": each} for each in keys]),
+            untagged(plain.get("Tags") or plain.get("TagSet")),  # as an interface calls them
+            lambda new: services.ec2.connection.invoke("CreateTags", **which, Tags=tags(new)),
+            lambda keys: services.ec2.connection.invoke("DeleteTags", **which, Tags=[{"Key": each} for each in keys]),
         )
 
     filters: dict[str, str | list[str]] = {f"tag:{OWNER}": topology}
     filters |= {"instance-state-name": ALIVE} if action == "DescribeInstances" else {}
-    owner = ["self"] if action in _OF_ACCOUNT else None
-    for each in services.ec2.connection.invoke(action, Filter=ec2_filters(filters), Owner=owner).get(into) or []:
-        yield from map(resource, each.get("instancesSet") or [each])
+    owner = {_OF_ACCOUNT[action]: ["self"]} if action in _OF_ACCOUNT else {}
+    for each in services.ec2.connection.invoke(action, Filters=ec2_filters(filters), **owner).get(into) or []:
+        yield from map(resource, each.get("Instances") or [each])

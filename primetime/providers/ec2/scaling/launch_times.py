@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from math import ceil
 from statistics import median
 from typing import Any
@@ -57,9 +56,7 @@ def launch_times(recent: Iterable[Mapping[str, Any]]) -> Launches:
     """The launch times among a group's activities."""
     return Launches(
         [
-            (
-                datetime.fromisoformat(activity["EndTime"]) - datetime.fromisoformat(activity["StartTime"])
-            ).total_seconds()
+            (activity["EndTime"] - activity["StartTime"]).total_seconds()
             for activity in recent
             if str(activity.get("Description")).startswith("Launching")
             and activity.get("StatusCode") == "Successful"

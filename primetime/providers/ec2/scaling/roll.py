@@ -332,13 +332,13 @@ class Roll:
         """Make the earlier content of the launch template its latest version, with the present access and calendar."""
         earlier, latest = self._content(record.version), self._content(str(self._template.latest))
         context = StepContext(self._aws, self._topology, {}, self._progress)
-        user_data = restore_user_data(context, earlier.get("userData", ""), latest.get("userData", ""))
-        data = earlier | {"userData": user_data} if user_data else earlier
-        record_image(self._aws.scaling, self._observe(), data["imageId"])
+        user_data = restore_user_data(context, earlier.get("UserData", ""), latest.get("UserData", ""))
+        data = earlier | {"UserData": user_data} if user_data else earlier
+        record_image(self._aws.scaling, self._observe(), data["ImageId"])
         if data == latest:
             return
         version = self._aws.ec2.ex_copy_launch_template_version(
-            self._template, record.version, data["imageId"], None if data == earlier else user_data
+            self._template, record.version, data["ImageId"], None if data == earlier else user_data
         )
         self._contents[str(version)] = data
         self._progress(f"group {self.name}: version {version} of its launch template restores version {record.version}")

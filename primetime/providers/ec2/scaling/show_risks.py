@@ -77,18 +77,18 @@ def _launch_image(ec2: Ec2Driver, group: AutoScaleGroup) -> str:
     answer = ec2.connection.invoke(
         "DescribeLaunchTemplateVersions",
         LaunchTemplateId=template["LaunchTemplateId"],
-        LaunchTemplateVersion=[template.get("Version") or "$Default"],
+        Versions=[template.get("Version") or "$Default"],
     )
-    return str(answer["launchTemplateVersionSet"][0]["launchTemplateData"].get("imageId") or "")
+    return str(answer["LaunchTemplateVersions"][0]["LaunchTemplateData"].get("ImageId") or "")
 
 
 def _is_available(ec2: Ec2Driver, image: str) -> bool:
     """EC2 may list a deregistered image for a while. A deprecated one can still be launched."""
     try:
-        images = ec2.connection.invoke("DescribeImages", ImageId=[image]).get("imagesSet") or []
+        images = ec2.connection.invoke("DescribeImages", ImageIds=[image]).get("Images") or []
     except ImageNotFound:
         return False
-    return any(each["imageState"] == "available" for each in images)
+    return any(each["State"] == "available" for each in images)
 
 
 def _how_to_apply(group: AutoScaleGroup, command: Callable[..., str], *options: str) -> str:
