@@ -1,7 +1,7 @@
 """primetime: provision, scale and verify the cluster that takes a prime-time burst.
 
-Each package imports only from those below it, and none imports agents/. The one exception is the table of names in
-providers/__init__.py, through which inventory/ gets a provider's hosts and state:
+Each package imports only from those below it, and none imports agents/. The one exception is the table in
+topology/providers.py, which names each provider's code without importing it:
 
     cli/                 one file per command
     project/             a project folder: scaffolds, static checks, roles on fresh hosts, trials of a change

@@ -30,7 +30,7 @@ from primetime.workflows.diagnosis.status import summary
 from primetime.workflows.guards import changing
 
 if TYPE_CHECKING:
-    from primetime.workflows.demo.on_ec2 import CloudDemo
+    from primetime.workflows.ec2.demo import CloudDemo
 
 ON_EC2 = ("list", "extend", "end")
 # action → its summary, and the options that its help lists
@@ -238,7 +238,7 @@ def _stage(running: Demo, console: Console) -> str:
 
 
 def _on_ec2(arguments: argparse.Namespace, console: Console) -> None:
-    from primetime.workflows.demo import on_ec2  # imported late: other demos need nothing of AWS
+    from primetime.workflows.ec2 import demo as on_ec2  # imported late: other demos need nothing of AWS
 
     region = arguments.region
     if arguments.what == "list":

@@ -59,16 +59,22 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return _settings(arguments, topology, console)
     if arguments.action in ("ansible", "ssh-config"):
         return _logins(arguments, topology, console)
+    return _for_aws(arguments, topology, console)
+
+
+def _for_aws(arguments: argparse.Namespace, topology: Topology, console: Console) -> int:
+    from primetime.workflows.ec2 import export as for_aws  # imported late: the other formats need nothing of AWS
+
     if arguments.action == "iam-policy":
-        document, notes = export.iam_policy(
+        document, notes = for_aws.iam_policy(
             topology, arguments.account, for_demo=arguments.demo, is_divided=bool(arguments.output)
         )
     else:
-        document, notes = export.cloudformation(topology)
+        document, notes = for_aws.cloudformation(topology)
     for note in notes:
         console.print_error(f"primetime: {note}")
     if arguments.action == "iam-policy" and arguments.output is not None:
-        files = export.write_policies(document, arguments.output, "demo" if arguments.demo else topology.name)
+        files = for_aws.write_policies(document, arguments.output, "demo" if arguments.demo else topology.name)
         for file in files:
             console.print(f"wrote {file}")
         console.result({"files": list(map(str, files))})

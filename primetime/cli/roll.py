@@ -8,7 +8,6 @@ from primetime.cli.reports import print_changes
 from primetime.core.errors import UsageError
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console
-from primetime.providers.base import provider_for
 from primetime.topology import Topology, load
 from primetime.workflows.guards.changing import to_apply
 from primetime.workflows.hosts.roll import preview, roll
@@ -35,8 +34,10 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         raise UsageError("--resume and --back exclude each other", hint="choose one")
     if not (arguments.yes or arguments.dry):
         raise UsageError("roll changes hosts one at a time", hint="review it with --dry-run, then add --yes")
-    if provider_for(topology).replaces_members(arguments.group):
-        return _replace(topology, arguments, console)
+    if topology.instance_groups and arguments.group in (None, *(group.name for group in topology.scaling_groups)):
+        from primetime.cli.roll_members import replace  # imported late: other topologies need nothing of AWS
+
+        return replace(topology, arguments, console)
     if not arguments.back:
         topology = to_apply(topology, overrides_of(arguments))
     if arguments.dry:
@@ -75,32 +76,3 @@ def _preview(topology: Topology, arguments: argparse.Namespace, console: Console
     changes = [{"node": node, "operation": operation} for node, operation in report.changes] if report else []
     console.result({"topology": topology.name, "would_roll": names, "changes": changes})
     return 1 if report and report.errors else 0
-
-
-def _replace(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    """Replace hosts of groups that scale, using the present launch templates."""
-    from primetime.providers.ec2.provider import Ec2Provider  # imported late: other topologies need nothing of AWS
-    from primetime.workflows.ec2.scaling_groups import preview_replacement, replace_members
-
-    provider = Ec2Provider(topology)
-    if arguments.dry:
-        steps = preview_replacement(
-            provider, arguments.group, resume=arguments.resume, back=arguments.back, overrides=overrides_of(arguments)
-        )
-        for step in steps:
-            console.print_wrapped(step)
-        console.result({"topology": topology.name, "steps": steps})
-        return 0
-    members = replace_members(
-        provider,
-        arguments.group,
-        resume=arguments.resume,
-        back=arguments.back,
-        purge=arguments.purge,
-        overrides=overrides_of(arguments),
-        reporter=console,
-    )
-    console.print(f"{topology.name}: {plural(len(members), 'host')} replaced")
-    calls = len(provider.services.calls)
-    console.result({"topology": topology.name, "new_members": members, "came": members, "calls": calls})
-    return 0

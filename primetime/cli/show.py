@@ -197,10 +197,10 @@ def _extend(arguments: argparse.Namespace, console: Console) -> int:
 
 
 def _freeze(arguments: argparse.Namespace, console: Console) -> int:
-    from primetime.workflows.shows import show_calendar  # imported here for a quick start of the other actions
+    from primetime.workflows.ec2 import scaling_groups  # imported here for a quick start of the other actions
 
     topology = load(arguments.topology)
-    changed = show_calendar.freeze(topology, not arguments.end)
+    changed = scaling_groups.freeze(topology, not arguments.end)
     word = "no longer frozen (the calendar applies)" if arguments.end else "frozen (members stay)"
     console.print(f"{topology.name}: {word}: {', '.join(changed) or 'no change'}")
     if not arguments.end:
@@ -225,7 +225,9 @@ def _calendar(arguments: argparse.Namespace, console: Console) -> int:
         for problem in needed_hosts.find_shortages(topology, datetime.now(UTC)):
             console.print(f"warning: {problem}")
     else:
-        shows, changes, size = show_calendar.upcoming(topology, since, arguments.days)
+        from primetime.workflows.ec2.show_calendar import upcoming
+
+        shows, changes, size = upcoming(topology, since, arguments.days)
         if shows:
             _print_calendar(console, shows, changes, size)
         else:
@@ -244,15 +246,11 @@ def _describe_empty_period(since: datetime, until: datetime) -> str:
 
 
 def _launch_times(topology: Topology, console: Console) -> dict[str, Any]:
-    from primetime.providers.ec2.scaling import launch_times
-    from primetime.workflows.shows import show_calendar
+    from primetime.workflows.ec2 import scaling_groups
 
-    launches = show_calendar.recent_launches(topology)
-    short = launches.too_short(topology.timed)
-    console.print(f"\nlaunches: {launches}")
-    for name in short:
-        console.print(f"show {name}: its lead time is too short: {launch_times.LENGTHEN}")
-    return {"launches_s": list(launches.seconds), "lead_too_short": short}
+    lines, result = scaling_groups.describe_launches(topology)
+    console.print("\n".join(["", *lines]))
+    return result
 
 
 def _print_calendar(console: Console, shows: list[dict[str, Any]], changes: Iterable[Change], size: str) -> None:

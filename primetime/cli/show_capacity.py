@@ -15,6 +15,7 @@ from primetime.topology.shows.capacity import Capacity, Load, capacity, collecto
 from primetime.topology.shows.capacity_data import CHEAPEST_KEY, KEY_COSTS, handshake_rate
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.sizing import Sizing, needed_memory_mb
+from primetime.workflows.ec2.show_calendar import budget
 from primetime.workflows.shows import show_capacity
 from primetime.workflows.shows.show_capacity import with_values
 
@@ -118,7 +119,7 @@ def _choose_priced(topology: Topology | None, sizing: Sizing) -> Topology | None
 def _print_budget(
     console: Console, arguments: argparse.Namespace, priced: Topology, shows: list[Show], sizing: Sizing, now: datetime
 ) -> dict[str, Any] | None:
-    costs = show_capacity.budget(priced, shows, sizing, now) if arguments.phones_per_connection == 1 else None
+    costs = budget(priced, shows, sizing, now) if arguments.phones_per_connection == 1 else None
     if costs is None:
         console.print("\nno budget, because --cores, --zones or --phones-per-connection differ from the topology's")
         return None

@@ -23,7 +23,7 @@ from primetime.shows.flow import shipper_errors, vote_flow
 from primetime.topology import Topology, load, name_in
 from primetime.workflows.control import session_state
 from primetime.workflows.diagnosis import status_problems, trial_vote
-from primetime.workflows.diagnosis.status import Overview, setup_log, status
+from primetime.workflows.diagnosis.status import Overview, status
 
 COLOURS = {YES: "green", IDLE: "", NO: "red"}  # other states are yellow
 MAX_PRINTED_RUNS = 20  # --json has all
@@ -37,6 +37,8 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         return _runs(name_in(arguments.topology), console)
     topology = load(arguments.topology)
     if arguments.log:
+        from primetime.workflows.ec2.scaling_groups import setup_log  # imported late: only EC2 has such logs
+
         text = setup_log(topology, arguments.log)
         console.print(text.rstrip())
         console.result({"topology": topology.name, "instance": arguments.log, "log": text})

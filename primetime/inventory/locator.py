@@ -11,8 +11,8 @@ from primetime.inventory.availability import mark_silent_hosts
 from primetime.inventory.clients.answering import answering
 from primetime.inventory.model import MISSING, STOPPED, HostAccess, Inventory
 from primetime.inventory.providers import existing_hosts
-from primetime.providers import create_part
 from primetime.topology import Topology, advice
+from primetime.topology.providers import create_part
 
 if TYPE_CHECKING:
     from primetime.certificates.trust import Trust
@@ -116,7 +116,7 @@ class Locator(ABC):
 
 def locator_of(topology: Topology) -> Locator:
     """The locator of a topology's hosts."""
-    hosts: Locator = create_part(topology, "hosts")
+    hosts: Locator = create_part(topology, "locator")
     return hosts
 
 

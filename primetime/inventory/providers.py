@@ -7,7 +7,6 @@ command then uses that provider.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
@@ -20,7 +19,8 @@ from primetime.drivers.processes.driver import ProcessDriver
 from primetime.drivers.vagrant import containers, project
 from primetime.topology import Topology, as_processes, processes
 from primetime.topology.abilities import Ability
-from primetime.topology.parsing.validate_values import PROVIDERS, problem_of_provider
+from primetime.topology.parsing.validate_values import problem_of_provider
+from primetime.topology.providers import PROVIDERS, create_part
 
 if TYPE_CHECKING:
     from primetime.drivers.base import MachineDriver
@@ -46,7 +46,7 @@ def existing_hosts(topology: Topology) -> dict[str, ExistingHost]:
 
 def driver_for(topology: Topology) -> MachineDriver:
     """The libcloud driver for a topology's local hosts or servers. UsageError for a topology on EC2."""
-    return cast("MachineDriver", _DRIVERS.get(topology.provider, _hosts_driver)(topology))
+    return cast("MachineDriver", create_part(topology, "driver"))
 
 
 def _libcloud_driver(kind: str, topology: Topology, **options: Any) -> object:
@@ -55,27 +55,24 @@ def _libcloud_driver(kind: str, topology: Topology, **options: Any) -> object:
     return get_driver(kind)(topology.name, **options)
 
 
-def _hosts_driver(topology: Topology) -> object:
+def hosts_driver(topology: Topology) -> object:
     kind, _, by = provider_of(topology).partition(":")
     of_vagrant = {"ex_provider": by, "ex_topology": topology} if by else {}
     return _libcloud_driver(kind, topology, ex_cidr=topology.network, **of_vagrant)
 
 
-def _servers_driver(topology: Topology) -> object:
+def servers_driver(topology: Topology) -> object:
     assert topology.servers
     site = topology.servers.site
     return _libcloud_driver("ssh", topology, ex_servers=site.servers, ex_login=site.login)
 
 
-def _no_driver(topology: Topology) -> object:
+def no_driver(topology: Topology) -> object:
     raise UsageError(f"{topology.name} is on EC2, but this command only works for local hosts")
 
 
-_DRIVERS: dict[str, Callable[[Topology], object]] = {
-    "ec2": _no_driver,
-    "ssh": _servers_driver,
-    processes.PROVIDER: lambda topology: ProcessDriver(topology.name),
-}
+def processes_driver(topology: Topology) -> object:
+    return ProcessDriver(topology.name)
 
 
 def provider_of(topology: Topology) -> str:

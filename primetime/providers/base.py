@@ -17,8 +17,8 @@ from primetime.core.guards.interruptions import Interruption
 from primetime.core.guards.refusals import OtherCluster
 from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.paths import PROJECT_VARIABLE
-from primetime.providers import create_part
 from primetime.topology import Topology
+from primetime.topology.providers import create_part
 
 if TYPE_CHECKING:
     from primetime.drivers.base import MachineDriver
@@ -294,10 +294,6 @@ class Provider(ABC):
 
     def is_disposable(self) -> bool:
         """Whether the cluster does not exist yet, and may simply be deleted if its creation is interrupted."""
-        return False
-
-    def replaces_members(self, group: str | None) -> bool:
-        """Whether a roll of this group, or of the default ones, replaces hosts instead of converging them."""
         return False
 
     def fault_driver(self) -> MachineDriver | None:

@@ -206,7 +206,9 @@ def _require_spare(declared: Topology, leaving: Sequence[NodeSpec]) -> None:
 
 def _lacking_replicas(topology: Topology, leaving: Sequence[NodeSpec]) -> list[tuple[NodeSpec, str]]:
     """(host, role) for the roles that replicate, but have been applied to no staying host."""
-    replicated = [(node, group) for node in leaving for group in node.groups if group in REPLICATED]
+    replicated = []
+    for node in leaving:
+        replicated += [(node, group) for group in node.groups if group in REPLICATED]
     if not replicated:
         return []
     existing = hosts.existing_states(topology)

@@ -46,7 +46,7 @@ from primetime.topology import (
     processes,
     servers,
 )
-from primetime.topology.abilities import Ability, abilities_of
+from primetime.topology.abilities import Ability
 from primetime.topology.app import App
 from primetime.topology.ec2 import cluster as ec2_cluster
 from primetime.topology.ec2.cluster import Cloud, CloudGroup
@@ -54,7 +54,8 @@ from primetime.topology.flows import Flow
 from primetime.topology.lone_roles import LoneRole
 from primetime.topology.parsing import inheritance, keys, shared_roles, validate_cluster, yaml_source
 from primetime.topology.parsing.validate_cluster import inventory_groups
-from primetime.topology.parsing.validate_values import PROVIDERS, DeclaredGroup
+from primetime.topology.parsing.validate_values import DeclaredGroup
+from primetime.topology.providers import PROVIDERS, row_of
 from primetime.topology.servers import Servers
 from primetime.topology.shows import arrivals, declared_shows, polls
 from primetime.topology.shows.arrivals import Arrivals
@@ -156,7 +157,7 @@ class Topology:
 
     def can(self, ability: Ability) -> bool:
         """Whether the topology's provider has an ability."""
-        return ability in abilities_of(self.provider)
+        return ability in row_of(self.provider).abilities
 
     def require_no_conflicts(self) -> None:
         """UsageError if applying this topology would write to something of a topology that it extends."""

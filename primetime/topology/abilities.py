@@ -18,16 +18,3 @@ class Ability(Enum):
     BALANCE = "provide a load balancer"
     ATTACH_VOLUMES = "attach volumes"
     FREEZE = "freeze changes around a show"
-
-
-_LOCAL = frozenset((Ability.RUN_HERE, Ability.CREATE_HOSTS, Ability.LOG_IN))
-_BY_PROVIDER = {
-    "ec2": frozenset(Ability) - {Ability.RUN_HERE, Ability.SHARE_SERVERS},
-    "ssh": frozenset((Ability.SHARE_SERVERS, Ability.LOG_IN)),
-    "processes": _LOCAL - {Ability.LOG_IN},
-}
-
-
-def abilities_of(provider: str) -> frozenset[Ability]:
-    """The abilities of a provider, by its name in a topology."""
-    return _BY_PROVIDER.get(provider, _LOCAL)

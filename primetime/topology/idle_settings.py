@@ -23,7 +23,7 @@ from primetime.rolespec import (
 from primetime.rolespec.dependencies import label, role
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import accepts_any, setting_names, settings_classes
-from primetime.topology import NodeSpec, Topology, host_groups, layers, log_declarations, needed_settings
+from primetime.topology import NodeSpec, Topology, host_groups, layers, log_declarations, needed_settings, providers
 from primetime.topology.parsing import keys
 from primetime.topology.parsing.validate_values import problem_of_range
 
@@ -64,7 +64,7 @@ def in_topology(topology: Topology) -> Iterator[Problem]:
 
 def in_file(file: Path) -> Iterator[Problem]:
     """The variables of a file in group_data/ that have no effect, or not the one that is meant."""
-    of_groups = {key for family in keys.FAMILIES for key in keys.GROUP_KEYS[family]}
+    of_groups = {key for family in providers.FAMILIES for key in keys.GROUP_KEYS[family]}
     of_topology = {key.name for key in keys.KEYS} - {"settings"}
     yield from unread_settings.under_other_names(file, of_topology | of_groups)
     yield from python_traps.problems(file)

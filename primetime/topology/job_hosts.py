@@ -7,7 +7,8 @@ from typing import Any
 
 from primetime.rolespec.file_settings import resolve
 from primetime.rolespec.settings import value
-from primetime.topology.abilities import Ability, abilities_of
+from primetime.topology.abilities import Ability
+from primetime.topology.providers import row_of
 
 ROLE, GROUP = "hbase/jobs", "hbase_jobs"
 MIN_MEMORY_MB = 1024
@@ -22,5 +23,5 @@ def roles(provider: str, settings: Mapping[str, Any]) -> set[str]:
     """The role that follows from `hbase_jobs_run_on`. A cluster on this machine would gain nothing from it."""
     in_files = resolve([("base", "hbase", "hbase_master", GROUP)], settings).cluster
     choice = value(GROUP, "run_on", {**in_files, **settings})
-    is_far = Ability.RUN_HERE not in abilities_of(provider)
+    is_far = Ability.RUN_HERE not in row_of(provider).abilities
     return {ROLE} if choice == "hosts" or (choice == "auto" and is_far) else set()

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from primetime.drivers.nspawn.state import Network
-from primetime.providers.ec2.boot import image_cleanup
+from primetime.providers import image_cleanup
 from primetime.topology import load
 from primetime.topology.secrets import topology as secrets
 from roles.collector.deploy import CONF, TLS

@@ -138,7 +138,8 @@ class StorageDriver(AwsDriver, _S3Driver):  # type: ignore[misc]
     def ex_tag_container(self, bucket: str, tags: Mapping[str, str], without: Collection[str] = ()) -> None:
         """Set tags of a bucket, and remove the keys `without`. Its other tags stay, though S3 replaces them all."""
         merged = {**self.ex_container_tags(bucket), **tags}
-        if kept := {key: value for key, value in merged.items() if key not in without}:
+        kept = {key: value for key, value in merged.items() if key not in without}
+        if kept:
             self.connection.invoke("PutBucketTagging", Bucket=bucket, Tagging={"TagSet": parameters.tags(kept)})
         else:
             self.connection.invoke("DeleteBucketTagging", Bucket=bucket)

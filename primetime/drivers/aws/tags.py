@@ -4,6 +4,7 @@ from collections.abc import Collection, Mapping
 
 OWNER = "primetime:topology"  # whose a thing is
 NAME = "primetime:name"  # which of its resources it is; of a volume: its group
+STACK = "aws:cloudformation:stack-id"  # only AWS can set this tag
 SHIPPED = "primetime:shipped"  # on a spool's volume: nothing is left on it, so it may be deleted (when: the value)
 KEPT = "primetime:kept"  # on a spool's volume: what is left on it cannot be shipped (why: the value)
 NEW = "primetime:new"  # on a volume: from its creation until it is formatted, which is before its first mount

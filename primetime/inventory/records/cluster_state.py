@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from primetime.core.records.history import Entry
-from primetime.providers import create_part
 from primetime.topology import Topology
+from primetime.topology.providers import create_part
 
 if TYPE_CHECKING:
     from primetime.artifacts.release import Release

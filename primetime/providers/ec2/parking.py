@@ -20,8 +20,9 @@ from primetime.providers.ec2.planning import stacks
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource, Key
 from primetime.providers.ec2.resources.lookup import find, find_balancers
 from primetime.providers.ec2.resources.resource import Resource, Step
-from primetime.providers.ec2.scaling import emptying, reservations, show_risks
+from primetime.providers.ec2.scaling import emptying, reservations
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2 import show_risks
 from primetime.topology.ec2.names import EXPIRY_ACTION
 from primetime.topology.shows.schedule import WAKE_BEFORE, next_broadcasts
 

@@ -403,9 +403,6 @@ class Ec2Provider(Provider):
     def keep_members(self, extended: Topology, old_end: datetime, new_end: datetime) -> list[str]:
         return show_extension.keep_members(self.services, extended, old_end, new_end)
 
-    def replaces_members(self, group: str | None) -> bool:
-        return group in (None, *(scaling.name for scaling in self.topology.scaling_groups))
-
     def check_purge(self) -> None:
         raise UsageError("--purge does not work on EC2, where data is on volumes", hint="remove the option")
 

@@ -13,7 +13,6 @@ from primetime.core.messages.progress import Progress
 from primetime.drivers.aws.errors import CertificateRefused, NotInService, Unanswered
 from primetime.drivers.aws.tags import QUEUE, SHIPPED
 from primetime.providers.ec2 import generators, lock
-from primetime.providers.ec2.billing.prices import Bill, Cost
 from primetime.providers.ec2.boot import golden_images
 from primetime.providers.ec2.hosts import moving_members, new_zookeepers, outdated_nodes
 from primetime.providers.ec2.hosts.health import wait_until_healthy
@@ -37,9 +36,11 @@ from primetime.providers.ec2.resources.apply import Builder
 from primetime.providers.ec2.resources.destroy import Remover
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource, Key
 from primetime.providers.ec2.resources.lookup import find, find_balancers
-from primetime.providers.ec2.scaling import emptying, orphaned_spools, show_risks
+from primetime.providers.ec2.scaling import emptying, orphaned_spools
 from primetime.providers.ec2.undeclared import await_no_members
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2 import show_risks
+from primetime.topology.ec2.prices import Bill, Cost
 
 __all__ = [
     "addresses",

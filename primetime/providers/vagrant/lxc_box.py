@@ -25,7 +25,7 @@ from primetime.core.processes.subprocesses import dies_with_parent
 from primetime.core.processes.tool_environment import tool_environment
 from primetime.drivers.nspawn import commands
 from primetime.drivers.vagrant import boxes, containers
-from primetime.providers.ec2.boot import image_cleanup
+from primetime.providers import image_cleanup
 
 _DATA = re.compile(r"^ReadWritePaths=(.*)$", re.MULTILINE)
 _ROOT = re.compile(r"^lxc\.rootfs\.path\s*=\s*(?:(overlay|dir):)?(.+)$", re.MULTILINE)

@@ -10,9 +10,9 @@ from primetime.core.plurals import plural
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.autoscaling_types import NEEDED_PROCESSES, AutoScaleGroup
 from primetime.drivers.aws.ec2 import Ec2Driver
-from primetime.providers.ec2.scaling import show_risks
 from primetime.shows.ready.declared import Occasion, Scaling
 from primetime.shows.ready.result import NotApplicable, NotChecked, Warned
+from primetime.topology.ec2 import show_risks
 from primetime.topology.ec2.schedule import due_until, scheduled_size
 
 

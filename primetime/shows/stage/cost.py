@@ -6,9 +6,9 @@ Like in `plan`, these are on-demand prices without load balancers, volumes and t
 from typing import Any
 
 from primetime.core.texts import Texts
-from primetime.providers.ec2.billing.prices import cost, price
 from primetime.topology import Cloud, Topology, cloud_of, load
 from primetime.topology.abilities import Ability
+from primetime.topology.ec2.prices import cost, price
 
 PRICING_TOPOLOGY = "production"  # used for local clusters
 

@@ -17,8 +17,8 @@ import yaml
 from primetime.core.errors import Problem, UsageError, joined
 from primetime.core.messages.suggestions import suggestion
 from primetime.core.parsing import inputs, yaml_text
-from primetime.topology import app_names, flows
-from primetime.topology.parsing import hosts_from, keys, local_shape, shared_roles, yaml_source
+from primetime.topology import app_names, flows, providers
+from primetime.topology.parsing import hosts_from, local_shape, shared_roles, yaml_source
 from primetime.topology.parsing.values import NONE
 from primetime.topology.parsing.yaml_source import Source
 
@@ -81,8 +81,8 @@ def blame(merged: Source, problems: Sequence[Problem], of_base: Callable[[Source
     own_or_shared = {*of_base(base), *(each for each in problems if each.message.startswith(f"{merged.where}:"))}
     caused = [problem for problem in problems if problem not in own_or_shared]
     others = [problem for problem in problems if problem in own_or_shared]
-    theirs, ours = (keys.family_of(each.data.get("provider")) for each in (base, merged))
-    if caused and theirs != ours != keys.LOCAL and "provider" in base.data:
+    theirs, ours = (providers.row_of(each.data.get("provider")).family for each in (base, merged))
+    if caused and theirs != ours != providers.LOCAL and "provider" in base.data:
         problem = f"{merged.at('provider')}: this file extends {base.where}, whose keys are for another provider"
         return [Problem(problem, f"remove {KEY}: only local hosts can take another provider's shape"), *others]
     at = f"{merged.where}:1:1"

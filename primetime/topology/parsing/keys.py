@@ -15,12 +15,12 @@ from primetime.topology import app, audiences, backups, brand, flows, notify, op
 from primetime.topology.ec2 import account as ec2_account
 from primetime.topology.ec2 import cluster as ec2_cluster
 from primetime.topology.parsing import validate_values, values
-from primetime.topology.parsing.validate_values import PROVIDERS, DeclaredGroup
+from primetime.topology.parsing.validate_values import DeclaredGroup
 from primetime.topology.parsing.values import FLAG, Place, Value, custom, one_of, text, whole
 from primetime.topology.parsing.yaml_source import Source
+from primetime.topology.providers import EC2, FAMILIES, LOCAL, PROVIDERS, SSH, row_of
 from primetime.topology.shows import declared_shows, polls
 
-LOCAL, EC2, SSH = FAMILIES = "local", "ec2", "ssh"  # providers with the same keys
 GROUP_KEYS = {LOCAL: validate_values.GROUP_KEYS, EC2: ec2_cluster.GROUP_KEYS, SSH: servers.GROUP_KEYS}
 _HARDENED = Value(  # `strict` means the same, and is in the topologies that clusters and backups have stored
     "write true, or leave it out",
@@ -111,10 +111,6 @@ KEYS: tuple[Key, ...] = (
 )
 
 
-def family_of(provider: Any) -> str:
-    return str(provider) if provider in (EC2, SSH) else LOCAL
-
-
 def keys_of(family: str) -> dict[str, Value]:
     return {key.name: key.value for key in KEYS if family in key.families}
 
@@ -132,7 +128,7 @@ def _needs_shows(data: dict[Any, Any]) -> bool:
 def check(source: Source, groups: list[DeclaredGroup], fresh: bool) -> Iterator[Problem]:
     """Every problem of a single key. The readable groups are added to `groups`."""
     data, start = source.data, f"{source.where}:1:1"
-    family = family_of(data.get("provider") if isinstance(data, dict) else None)
+    family = row_of(data.get("provider") if isinstance(data, dict) else None).family
     keys, top = keys_of(family), Place(source, (), "a topology", data)
     if data is None:
         yield Problem(f"{start}: the file is empty", f"write {', '.join(keys)}, as in inventories/demo.yml")

@@ -23,7 +23,7 @@ from primetime.rolespec.built_in import is_built_in
 from primetime.rolespec.dependencies import role as role_of
 from primetime.rolespec.group_data import group_data
 from primetime.rolespec.settings import settings_classes
-from primetime.topology import app
+from primetime.topology import app, providers
 from primetime.topology.parsing import keys, validate_cluster
 from primetime.topology.parsing.shared_roles import value_of
 from primetime.topology.parsing.validate_values import DeclaredGroup
@@ -76,7 +76,7 @@ Merge = Callable[[yaml.MappingNode, yaml.MappingNode], yaml.MappingNode]
 def is_needed(base: yaml.Node | None, own: yaml.Node | None) -> bool:
     """Whether a file moves the hosts of the one that it extends to this machine."""
     theirs, ours = (_data_of(root, "provider") for root in (base, own))
-    return ours is not None and keys.family_of(ours) == keys.LOCAL != keys.family_of(theirs)
+    return ours is not None and providers.row_of(ours).family == providers.LOCAL != providers.row_of(theirs).family
 
 
 def extend(base: yaml.MappingNode, own: yaml.MappingNode, merge: Merge, known_hosts: str) -> yaml.MappingNode:
@@ -87,7 +87,7 @@ def extend(base: yaml.MappingNode, own: yaml.MappingNode, merge: Merge, known_ho
 
 
 def _shrink(base: yaml.MappingNode, known_hosts: str) -> yaml.MappingNode:
-    remote = {key.name for key in keys.KEYS} - keys.keys_of(keys.LOCAL).keys()
+    remote = {key.name for key in keys.KEYS} - keys.keys_of(providers.LOCAL).keys()
     root = _without(base, {*remote, *_OF_REAL_CLUSTER})
     release = distributions.release(str(_data_of(base, "image") or distributions.DEFAULT))
     root = _with(root, "image", _node(release if release in RELEASES else distributions.DEFAULT))
@@ -112,7 +112,7 @@ def _shrink_show(show: yaml.Node) -> yaml.Node:
 def _needs_standin(base: yaml.MappingNode) -> bool:
     declared = value_of(base, "app")
     uses_aws = _data_of(declared, "queues") or _data_of(declared, "buckets")
-    return bool(uses_aws) and _data_of(base, "provider") == keys.EC2
+    return bool(uses_aws) and _data_of(base, "provider") == providers.EC2
 
 
 def _shrink_groups(groups: yaml.MappingNode, known_hosts: str, needs_standin: bool) -> yaml.MappingNode:

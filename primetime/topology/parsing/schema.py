@@ -9,6 +9,7 @@ from dataclasses import MISSING, fields
 from typing import Any
 
 from primetime.rolespec.settings import accepts_any, settings_classes
+from primetime.topology import providers
 from primetime.topology.parsing import keys, validate_values, values
 
 FILE = "inventories/topology.schema.json"
@@ -18,12 +19,12 @@ _TYPES = {int: "integer", float: "number", str: "string", bool: "boolean", dict:
 
 def schema() -> dict[str, Any]:
     """The schema. It checks single values, and accepts every valid topology."""
-    families = {family: values.record(keys.keys_of(family), "").schema for family in keys.FAMILIES}
+    families = {family: values.record(keys.keys_of(family), "").schema for family in providers.FAMILIES}
     return {
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "primetime topology",
         "type": "object",
-        "properties": {"provider": {"enum": list(validate_values.PROVIDERS)}},
+        "properties": {"provider": {"enum": list(providers.PROVIDERS)}},
         "allOf": [_for_providers(family) for family in families],
         "if": {"not": {"required": ["provider"]}},  # it is inherited
         "then": {"anyOf": [{"$ref": f"#/definitions/{family}"} for family in families]},
@@ -36,11 +37,11 @@ def text() -> str:
 
 
 def _for_providers(family: str) -> dict[str, Any]:
-    providers = [provider for provider in validate_values.PROVIDERS if keys.family_of(provider) == family]
+    names = [name for name, row in providers.TABLE.items() if row.family == family]
     required = [key for key, value in keys.keys_of(family).items() if value.is_required]
     is_complete = {"if": {"required": ["extends"]}, "else": {"required": required}}
     return {
-        "if": {"properties": {"provider": {"enum": providers}}, "required": ["provider"]},
+        "if": {"properties": {"provider": {"enum": names}}, "required": ["provider"]},
         "then": {"allOf": [{"$ref": f"#/definitions/{family}"}, is_complete]},
     }
 

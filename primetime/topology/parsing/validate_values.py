@@ -13,16 +13,15 @@ from primetime.core.messages.suggestions import key_suggestion
 from primetime.core.parsing.quantities import kind
 from primetime.core.plurals import plural
 from primetime.drivers.ssh.login import Server
-from primetime.drivers.vagrant import PROVIDERS as VAGRANT_PROVIDERS
 from primetime.rolespec import role_folders
 from primetime.rolespec.dependencies import daemons, has_no_service, label
 from primetime.rolespec.settings import accepts_any, hint_by_meaning, problems, settings_classes
-from primetime.topology.abilities import Ability, abilities_of
+from primetime.topology.abilities import Ability
 from primetime.topology.parsing import values
 from primetime.topology.parsing.values import Place, Value
 from primetime.topology.parsing.yaml_source import Source
+from primetime.topology.providers import PROVIDERS, row_of
 
-PROVIDERS = ("nspawn", *(f"vagrant:{provider}" for provider in VAGRANT_PROVIDERS), "ec2", "ssh", "processes")
 NAME = re.compile(r"[a-z][a-z0-9-]{0,30}")
 MEMORY_MB = 64, 1 << 20
 PRIVATE = (IPv4Network("10.0.0.0/8"), IPv4Network("172.16.0.0/12"), IPv4Network("192.168.0.0/16"))
@@ -73,7 +72,7 @@ def name_like(example: str) -> Value:
 
 def problem_of_provider(value: Any) -> str:
     """What to write instead of an unknown provider of local hosts."""
-    return values.choose(value, [provider for provider in PROVIDERS if Ability.RUN_HERE in abilities_of(provider)])
+    return values.choose(value, [provider for provider in PROVIDERS if Ability.RUN_HERE in row_of(provider).abilities])
 
 
 def network_of(value: Any) -> IPv4Network | None:

@@ -19,11 +19,11 @@ from primetime.core import distributions, notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.messages.progress import Progress
 from primetime.core.paths import page
+from primetime.inventory.group_architectures import check_release
 from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.records import app_release
 from primetime.inventory.records.app_release import Deployed, History, has_given_up
-from primetime.providers.ec2.boot.architectures import check_release
 from primetime.topology import Topology
 from primetime.topology.app import App
 from primetime.workflows.app import differences, hosts

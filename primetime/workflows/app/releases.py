@@ -17,12 +17,12 @@ from primetime.core.messages.progress import Reporter
 from primetime.core.project_folder import git_checkout
 from primetime.drivers.nspawn import commands, images
 from primetime.drivers.nspawn import workshop as nspawn_workshop
+from primetime.inventory.group_architectures import runs_app_only_on_arm64
 from primetime.inventory.live import live
 from primetime.inventory.model import HostsDown
 from primetime.inventory.records import app_release
 from primetime.maintenance.notifications import announce
 from primetime.providers.doctor.host import why_no_hosts
-from primetime.providers.ec2.boot.architectures import runs_app_only_on_arm64
 from primetime.rolespec.settings import packages
 from primetime.topology import Topology
 from primetime.topology.app import ROLE

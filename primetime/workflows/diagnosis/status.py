@@ -20,7 +20,6 @@ from primetime.providers.base import Status, provider_for
 from primetime.shows.flow import firing_alerts, shipper_errors, vote_flow
 from primetime.shows.rehearsal.record import last_certificate
 from primetime.topology import Topology
-from primetime.topology.abilities import Ability
 from primetime.workflows.diagnosis import redis_primary
 from primetime.workflows.lifecycle.hosts_behind import with_hosts_behind
 
@@ -102,15 +101,6 @@ def judge_votes(inventory: Inventory, nodes: list[Health], alerts: firing_alerts
             if step.state in DESPITE_ALERT and alert.name == alert_of(name):
                 votes[name] = vote_flow.Step(DESPITE_ALERT[step.state], f"{alert.name} is firing; {step.detail}")
     return votes
-
-
-def setup_log(topology: Topology, instance: str) -> str:
-    """The log that an instance on EC2 wrote while it configured itself."""
-    topology.require(Ability.MANAGE_ACCOUNT, "--log", hint=f"it works on EC2 only, so use {topology.command('logs')}")
-    from primetime.providers.ec2 import up_down
-    from primetime.providers.ec2.scaling import launch_failures
-
-    return launch_failures.log(up_down.services(topology), topology, instance)
 
 
 def summary(inventory: Inventory) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Sets the size of EC2's scaling groups, and replaces their members."""
+"""Sets the size of EC2's scaling groups, freezes them, replaces their members, and reads how these started."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from primetime.core.messages.progress import SILENT, Reporter
 from primetime.inventory.records import converge_record, extensions
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.provider import Ec2Provider
-from primetime.providers.ec2.scaling import roll
+from primetime.providers.ec2.scaling import change_freeze, launch_failures, launch_times, roll
+from primetime.topology import Topology
+from primetime.topology.abilities import Ability
 from primetime.workflows.guards.changing import Terms, changing
 from primetime.workflows.guards.policy import NO_OVERRIDES, Overrides
 
@@ -76,3 +78,26 @@ def preview_replacement(
     with changing(provider, "roll", overrides, Terms(checks_commit=False), dry=True) as change:
         provider.require_awake()
         return roll.describe(provider.services, provider.topology, resume, back, group or "", change.recheck)
+
+
+def freeze(topology: Topology, is_frozen: bool) -> list[str]:
+    """Begin or lift a freeze, and return the groups that have changed."""
+    with changing(topology, "show freeze") as change:
+        if is_frozen:
+            change.provider.require_awake()
+        return change_freeze.freeze(up_down.services(topology), topology, is_frozen)
+
+
+def describe_launches(topology: Topology) -> tuple[list[str], dict[str, object]]:
+    """How long the collectors' recent launches took, and the shows whose lead is shorter: as lines, and for JSON."""
+    launches = launch_times.of_collectors(up_down.services(topology), topology)
+    short = launches.too_short(topology.timed)
+    lines = [f"launches: {launches}"]
+    lines += [f"show {name}: its lead time is too short: {launch_times.LENGTHEN}" for name in short]
+    return lines, {"launches_s": list(launches.seconds), "lead_too_short": short}
+
+
+def setup_log(topology: Topology, instance: str) -> str:
+    """The log that an instance wrote while it configured itself."""
+    topology.require(Ability.MANAGE_ACCOUNT, "--log", hint=f"it works on EC2 only, so use {topology.command('logs')}")
+    return launch_failures.log(up_down.services(topology), topology, instance)

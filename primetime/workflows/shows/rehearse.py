@@ -6,10 +6,8 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
-from primetime.core import ssh
 from primetime.core.errors import UsageError
 from primetime.core.files import write_bytes
 from primetime.core.messages.progress import SILENT, Reporter
@@ -18,7 +16,7 @@ from primetime.inventory import phones
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.shows.rehearsal import destination, environment, remote, run, tokens
+from primetime.shows.rehearsal import destination, environment, run, tokens
 from primetime.shows.rehearsal.certificate import Certificate, check
 from primetime.shows.rehearsal.certificate_page import page
 from primetime.shows.rehearsal.environment import RunEnvironment
@@ -73,15 +71,10 @@ def _generators(inventory: Inventory, number: int, reporter: Reporter) -> Iterat
     if not number:
         yield [], {}
         return
-    from primetime.providers.ec2 import generators
-    from primetime.providers.ec2.planning.preview import services
+    from primetime.workflows.ec2.generators import sending  # imported late: only EC2 has generators
 
-    with generators.running(services(inventory.topology), inventory, number, reporter.progress) as machines:
-        shells: dict[str, remote.Shell] = {
-            name: partial(ssh.command, machines.ssh_config, name) for name in machines.names
-        }
-        with remote.senders(shells, generators.HEARTBEAT) as senders:
-            yield senders, {"sent from": f"{plural(number, 'instance')} of {machines.size}"}
+    with sending(inventory, number, reporter) as started:
+        yield started
 
 
 def recertify(topology: Topology, run_name: str, reporter: Reporter = SILENT) -> Certificate:

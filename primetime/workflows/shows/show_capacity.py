@@ -1,4 +1,4 @@
-"""Chooses the shows that `show capacity` sizes, and prices them without an account at AWS."""
+"""Chooses the shows that `show capacity` sizes."""
 
 from __future__ import annotations
 
@@ -9,9 +9,8 @@ from typing import Any, TypeVar
 
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO
-from primetime.providers.ec2.billing.costs import Costs, estimate
 from primetime.rolespec.settings import value
-from primetime.topology import Topology, cloud_of, parse
+from primetime.topology import Topology, parse
 from primetime.topology.shows import series
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.schedule import next_broadcasts
@@ -53,21 +52,6 @@ def sizing_for_any_show(topology: Topology | None) -> Sizing:
         return topology.sizing
     stated = value("collector", "connections", topology.settings)
     return Sizing(stated or Sizing.connections, topology.sizing.has_tokens)
-
-
-def budget(topology: Topology, shows: list[Show], sizing: Sizing, now: datetime) -> Costs | None:
-    """The costs of a topology on EC2 with these shows. None if `sizing` is for other hosts than its own.
-
-    A group whose `max` is too low is priced with the collectors that are needed.
-    """
-    cloud, collectors = cloud_of(topology), topology.scaling_collectors
-    if (sizing.cores, sizing.zones) != (cloud.sizing.cores, cloud.sizing.zones):
-        return None
-    needed = max(map(sizing.collectors, shows))
-    groups = [replace(each, most=max(each.most or 0, needed)) if each == collectors else each for each in cloud.groups]
-    arrivals = cloud.arrivals.of_shows(shows)
-    cloud = replace(cloud, shows=tuple(shows), sizing=sizing, groups=tuple(groups), arrivals=arrivals)
-    return estimate(replace(topology, cloud=cloud, timed=cloud.shows), {}, now)
 
 
 def with_values(original: T, given: Mapping[str, Any]) -> T:

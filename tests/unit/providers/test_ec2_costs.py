@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from primetime.providers.ec2.billing import prices
 from primetime.providers.ec2.billing.costs import estimate
 from primetime.topology import parse
-from primetime.workflows.shows import show_calendar
+from primetime.topology.ec2 import prices
+from primetime.workflows.ec2 import show_calendar
 from tests.support.aws.topologies import NOW, topology, world
 
 PRICES = {"c6i.large": 1, "c6i.4xlarge": 8, "m6i.large": 2, "balancer": 0.5, "public address": 0.1, "gp3 disk": 7.3}

@@ -12,7 +12,8 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.errors import AlreadyExists
-from primetime.providers.ec2.boot import bootstrap, golden_images, image_cleanup
+from primetime.providers import image_cleanup
+from primetime.providers.ec2.boot import bootstrap, golden_images
 from primetime.providers.ec2.resources.existing import ExistingResource
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology

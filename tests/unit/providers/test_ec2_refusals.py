@@ -14,9 +14,9 @@ from primetime.drivers.aws.ebs_volumes import Volume
 from primetime.drivers.aws.errors import AlreadyExists
 from primetime.drivers.aws.route53 import Alias, Record, Zone, text_record
 from primetime.drivers.aws.tags import NAME
+from primetime.inventory import group_architectures
 from primetime.providers.ec2 import lock, up_down
 from primetime.providers.ec2.billing.costs import estimate
-from primetime.providers.ec2.boot import architectures
 from primetime.providers.ec2.hosts import live
 from primetime.providers.ec2.kinds import dns_record
 from primetime.providers.ec2.planning import preview
@@ -131,10 +131,10 @@ def test_a_release_for_x86_is_refused_only_on_arm64(monkeypatch: pytest.MonkeyPa
         return replace(EVENING, cloud=replace(EVENING.cloud, groups=(group,)))
 
     release: Any = SimpleNamespace(version="1", app="film", tar=None)
-    monkeypatch.setattr(architectures.native_code, "x86_only", Answers(["bin/render"]))
-    architectures.check_release(on("c6i.large"), release)
+    monkeypatch.setattr(group_architectures.native_code, "x86_only", Answers(["bin/render"]))
+    group_architectures.check_release(on("c6i.large"), release)
     with pytest.raises(UsageError, match=r"native code for x86-64 only \(bin/render\), but group collector is arm64"):
-        architectures.check_release(on("c7g.large"), release)
+        group_architectures.check_release(on("c7g.large"), release)
 
 
 @pytest.mark.parametrize(

@@ -16,7 +16,6 @@ from primetime.inventory.model import Inventory
 from primetime.inventory.records import cluster_record, datanode_removal
 from primetime.maintenance import datanodes, handover, health, leaving_members, retirement
 from primetime.providers.ec2 import generators, undeclared, up_down
-from primetime.providers.ec2.billing.prices import Bill
 from primetime.providers.ec2.boot import golden_images, user_data
 from primetime.providers.ec2.hosts import live, moving_members
 from primetime.providers.ec2.kinds import dns_record
@@ -25,6 +24,7 @@ from primetime.providers.ec2.resources.destroy import Remover
 from primetime.providers.ec2.resources.existing import ExistingResource
 from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.topology import NodeSpec, Topology
+from primetime.topology.ec2.prices import Bill
 from primetime.topology.membership import Membership
 from tests.support.aws.answers import Answers, refusal, services
 from tests.support.aws.topologies import topology, world

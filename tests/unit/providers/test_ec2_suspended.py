@@ -6,8 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
-from primetime.providers.ec2.scaling import emptying, show_risks
+from primetime.providers.ec2.scaling import emptying
 from primetime.topology.ec2 import schedule as ec2_schedule
+from primetime.topology.ec2 import show_risks
 from primetime.topology.shows.schedule import broadcasts
 from tests.support.aws.topologies import NOW, topology
 

@@ -3,14 +3,19 @@
 import ast
 import graphlib
 import re
+import subprocess
+import sys
 from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
+from pkgutil import resolve_name
+from typing import get_args
 
 import pytest
 
 import primetime
 from primetime.core.paths import REPO
+from primetime.topology import providers
 from primetime.workflows.commands import COMMANDS
 
 pytestmark = pytest.mark.merge
@@ -64,8 +69,6 @@ def test_each_package_imports_only_from_those_below_it() -> None:
         for line, module in imports(path):
             top, _, rest = module.partition(".")
             other = layer_of(rest)
-            if module == "primetime.providers.create_part":  # the table of names, which imports no provider
-                continue
             if top == "roles" or (top == "primetime" and other in ORDER[ORDER.index(package) + 1 :]):
                 upward.append(f"{path.relative_to(REPO)}:{line} imports {module}")
     assert upward == []
@@ -124,6 +127,27 @@ def test_only_these_modules_of_provisioning_import_the_data_area() -> None:
         "topology/audiences.py",
         "topology/backups.py",
     }
+
+
+def test_only_commands_for_ec2_alone_import_its_provider() -> None:
+    """All others go through the table of providers. workflows/ec2/ has the work of these commands and options."""
+    allowed = ("providers/ec2/", "workflows/ec2/", "project/aws_trial/")
+    importers = {
+        where.partition(":")[0] for _, name, where in imports_of_packages() if name.startswith("providers.ec2")
+    }
+    others = {file for file in importers if not file.removeprefix("primetime/").startswith(allowed)}
+    assert others == {f"primetime/cli/{name}.py" for name in ("roll_members", "scale", "spool", "test_aws")}
+
+
+def test_each_part_in_the_table_of_providers_exists() -> None:
+    names = {getattr(row, part) for row in providers.TABLE.values() for part in get_args(providers.Part)}
+    assert all(callable(resolve_name(f"primetime.{name}")) for name in names)
+
+
+def test_no_module_imports_botocore_before_a_driver_needs_it() -> None:
+    modules = [f"primetime.cli.{path.stem}" for path in (REPO / "primetime" / "cli").glob("[a-z]*.py")]
+    program = f"import sys, primetime.api, {', '.join(modules)}; sys.exit('botocore' in sys.modules)"
+    subprocess.run([sys.executable, "-c", program], cwd=REPO, check=True)
 
 
 def test_no_package_imports_the_programs_of_hosts() -> None:

@@ -12,9 +12,9 @@ import yaml
 from primetime.cli import show
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console
-from primetime.providers.ec2.billing.prices import cost, price
 from primetime.shows.ready.declared import Occasion, broadcast_of, declared_by
 from primetime.topology import load, parse
+from primetime.topology.ec2.prices import cost, price
 from primetime.topology.ec2.schedule import actions, due_until, size_at
 from primetime.topology.shows import needed_hosts, shared_calendar
 from primetime.topology.shows.capacity import Load, capacity

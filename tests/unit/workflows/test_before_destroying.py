@@ -18,7 +18,8 @@ from primetime.providers.local import hosts, ownership
 from primetime.topology import load
 from primetime.workflows.control import cluster_control
 from primetime.workflows.data import backup
-from primetime.workflows.demo import local, on_ec2
+from primetime.workflows.demo import local
+from primetime.workflows.ec2 import demo as on_ec2
 from primetime.workflows.guards import cluster_data
 from primetime.workflows.lifecycle import converge, down, vagrant
 from tests.support.steps import Refused, Steps

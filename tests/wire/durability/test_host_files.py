@@ -17,7 +17,7 @@ import pytest
 
 from primetime.converge.operations import rendered
 from primetime.core.paths import REPO
-from primetime.providers.ec2.boot import image_cleanup
+from primetime.providers import image_cleanup
 from primetime.providers.local import orphaned_spools
 from roles.jenkins.settings import Jenkins
 from tests.support.suite.capabilities import require

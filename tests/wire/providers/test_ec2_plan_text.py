@@ -14,11 +14,11 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.terminal.console import Console
 from primetime.drivers.aws.service_quotas import QuotasDriver
 from primetime.providers.ec2 import up_down
-from primetime.providers.ec2.billing import prices
-from primetime.providers.ec2.billing.prices import ADDRESS, BALANCER, DISK, Bill
 from primetime.providers.ec2.planning import preview
 from primetime.providers.ec2.planning.plan_text import progress_line
 from primetime.topology import Topology, parse
+from primetime.topology.ec2 import prices
+from primetime.topology.ec2.prices import ADDRESS, BALANCER, DISK, Bill
 from tests.support.aws.moto_server import ARM, IMAGE, NEWER, Moto, public_access_options
 from tests.support.aws.moto_server import _image as image_of
 from tests.support.aws.proxy import Proxy, proxy_before

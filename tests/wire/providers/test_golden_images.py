@@ -14,8 +14,9 @@ from primetime.converge.removal import record
 from primetime.core.errors import PrimetimeError
 from primetime.core.ssh.config import key_pair
 from primetime.drivers.aws.ec2 import USER_DATA_BYTES
+from primetime.providers import image_cleanup
 from primetime.providers.ec2 import up_down
-from primetime.providers.ec2.boot import config_bundle, golden_images, image_cleanup
+from primetime.providers.ec2.boot import config_bundle, golden_images
 from primetime.providers.ec2.resources.existing import BAKE, Aws
 from primetime.topology.ec2 import names as ec2_names
 from tests.conftest import Cli

@@ -19,9 +19,9 @@ from primetime.inventory.records.cluster_state import state_of
 from primetime.inventory.records.guard_record import GuardRecord
 from primetime.providers.ec2.boot import bootstrap
 from primetime.providers.ec2.hosts import live
-from primetime.providers.ec2.scaling import show_risks
 from primetime.topology import Topology
 from primetime.topology.ec2 import names as ec2_names
+from primetime.topology.ec2 import show_risks
 from roles.java.deploy import WAIT_FOR
 from roles.zookeeper import deploy as zookeeper
 from roles.zookeeper import ensemble_record

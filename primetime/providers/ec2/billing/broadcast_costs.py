@@ -8,9 +8,9 @@ from datetime import timedelta
 from itertools import pairwise
 
 from primetime.providers.ec2.billing.costs import above_idle, billing
-from primetime.providers.ec2.billing.prices import Bill
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2.cluster import Cloud, CloudGroup
+from primetime.topology.ec2.prices import Bill
 from primetime.topology.ec2.schedule import LONGEST_LEAD, Calendar, follows_shows, size_at
 from primetime.topology.shows.schedule import broadcasts
 

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any
 
 from primetime.core import program
 from primetime.core.plurals import plural
-from primetime.providers.ec2.billing.prices import MONTH_H, RESERVED_UNIT, Bill, cost, prices
 from primetime.providers.ec2.preflight import core_quotas
 from primetime.providers.ec2.preflight.core_quotas import Quota
 from primetime.providers.ec2.resources.traffic import balanced_endpoints, exposed_endpoints
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2.cluster import ROOT_GB, Cloud
+from primetime.topology.ec2.prices import MONTH_H, RESERVED_UNIT, Bill, cost, prices
 from primetime.topology.ec2.schedule import LONGEST_LEAD, calendar, size_at
 from primetime.topology.shows import crowds
 from primetime.topology.shows.schedule import YEAR, Broadcast, broadcasts, next_broadcasts

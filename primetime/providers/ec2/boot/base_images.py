@@ -14,7 +14,7 @@ from primetime.core.architectures import of_size as architecture
 from primetime.core.errors import PrimetimeError
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.errors import ImageNotFound
-from primetime.providers.ec2.boot.architectures import of_group
+from primetime.inventory.group_architectures import of_group
 from primetime.providers.ec2.resources.existing import IMAGE, Aws, ExistingResource, Key
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2.cluster import CloudGroup

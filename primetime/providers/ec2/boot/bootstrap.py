@@ -26,7 +26,7 @@ from typing import Any
 SETTINGS: dict[str, Any] = {}
 
 METADATA = "http://169.254.169.254"
-BOOT = "primetime.providers.ec2.boot"  # of the bundle in SETTINGS, which is always of the same source as this file
+PROVIDERS = "primetime.providers"  # of the bundle in SETTINGS, which is always of the same source as this file
 LOG = Path("/var/log/primetime-configure.log")
 HOME = Path("/opt/primetime")
 CACHE = Path("/var/cache/primetime")
@@ -207,11 +207,11 @@ def configure(home: Path, instance: str) -> None:
         "HOME": "/root",
     }
     run = [sys.executable, "-P", "-m"]
-    command = [*run, f"{BOOT}.self_converge", SETTINGS["topology"], instance, str(SETTINGS["within_s"])]
+    command = [*run, f"{PROVIDERS}.ec2.boot.self_converge", SETTINGS["topology"], instance, str(SETTINGS["within_s"])]
     with LOG.open("ab") as log:
         if subprocess.run(command, cwd=home / "tree", env=environment, stdout=log, stderr=log).returncode:
             raise Failed(f"its roles did not pass all checks within {SETTINGS['within_s']} s: see above")
-        command = [*run, f"{BOOT}.image_cleanup", SETTINGS["topology"], ",".join(SETTINGS["groups"])]
+        command = [*run, f"{PROVIDERS}.image_cleanup", SETTINGS["topology"], ",".join(SETTINGS["groups"])]
         if baked() and subprocess.run(command, cwd=home / "tree", env=environment, stdout=log, stderr=log).returncode:
             raise Failed("identity and secrets could not be removed: see above")
 

@@ -27,8 +27,8 @@ from primetime.core.files import is_litter
 from primetime.core.messages.progress import Progress
 from primetime.core.paths import PACKAGE, REPO, project
 from primetime.core.paths import cache as cache_folder
+from primetime.inventory.group_architectures import of_group
 from primetime.inventory.records.project_files import ProjectFiles
-from primetime.providers.ec2.boot.architectures import of_group
 from primetime.providers.ec2.boot.bundle_schedule import without_schedule
 from primetime.rolespec import project_packages, template_copies, topology_files
 from primetime.topology import Topology, cloud_of, inventory_groups

@@ -8,12 +8,12 @@ from typing import Any
 from primetime.core import architectures
 from primetime.drivers.aws.ec2 import ec2_filters
 from primetime.drivers.aws.parameters import tagged, untagged
-from primetime.drivers.aws.tags import OWNER
+from primetime.drivers.aws.tags import OWNER, STACK
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.kinds.template import METADATA_OPTIONS
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow, of_service
 from primetime.providers.ec2.resources.cloudformation_values import Json, entry, ref, tag_list, when_attached
-from primetime.providers.ec2.resources.existing import ALIVE, BAKE, NODE, RELEASE, STACK, Aws, ExistingResource, Origin
+from primetime.providers.ec2.resources.existing import ALIVE, BAKE, NODE, RELEASE, Aws, ExistingResource, Origin
 from primetime.providers.ec2.resources.resize import resize, start
 from primetime.providers.ec2.resources.resource import Properties, Resource, Step
 from primetime.providers.ec2.resources.step_context import StepContext

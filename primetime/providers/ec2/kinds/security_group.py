@@ -7,10 +7,11 @@ from types import MappingProxyType
 from typing import Any
 
 from primetime.drivers.aws.parameters import tagged, tags, untagged
+from primetime.drivers.aws.tags import STACK
 from primetime.providers.ec2.kinds.kind import Kind, Lookup, Wanted
 from primetime.providers.ec2.policies.grant import Grant, Statement, allow
 from primetime.providers.ec2.resources.cloudformation_values import Json, attribute_of, entry, logical_id, network_id
-from primetime.providers.ec2.resources.existing import STACK, Aws, ExistingResource, Origin
+from primetime.providers.ec2.resources.existing import Aws, ExistingResource, Origin
 from primetime.providers.ec2.resources.resource import Resource, Step, owner_tags
 from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.providers.ec2.resources.traffic import ingress

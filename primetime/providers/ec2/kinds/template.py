@@ -23,10 +23,10 @@ from primetime.providers.ec2.resources.cloudformation_values import Json, attrib
 from primetime.providers.ec2.resources.existing import IMAGE, RELEASE, Aws, ExistingResource
 from primetime.providers.ec2.resources.resource import Resource, Step, digest, owner_tags
 from primetime.providers.ec2.resources.step_context import StepContext
-from primetime.providers.ec2.scaling.show_risks import record_image
 from primetime.topology import Topology, cloud_of
 from primetime.topology.ec2 import names as ec2_names
 from primetime.topology.ec2.cluster import ROOT_GB, Cloud, CloudGroup
+from primetime.topology.ec2.show_risks import record_image
 
 DIGEST = "primetime:digest"
 CONFIGURE = "configure"  # the hook that holds a new machine until its roles are verified

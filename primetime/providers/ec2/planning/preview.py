@@ -14,10 +14,10 @@ from primetime.core.files import read_json, write_json
 from primetime.core.parsing import inputs
 from primetime.core.parsing.text_files import decoded
 from primetime.drivers.aws.ebs_volumes import Volume
+from primetime.inventory import group_architectures
 from primetime.providers.ec2 import kinds, parking
 from primetime.providers.ec2.billing.costs import Costs, estimate
-from primetime.providers.ec2.billing.prices import refresh
-from primetime.providers.ec2.boot import architectures, base_images
+from primetime.providers.ec2.boot import base_images
 from primetime.providers.ec2.hosts import moving_members, outdated_nodes, ssh
 from primetime.providers.ec2.kinds import company_tags, dns_record
 from primetime.providers.ec2.planning import schedule_step, size_steps, stacks
@@ -29,6 +29,7 @@ from primetime.providers.ec2.resources.existing import Aws, ExistingResource, Ke
 from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.resources.resource import Step, digest
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2.prices import refresh
 from primetime.topology.ec2.schedule import TOLERANCE
 from primetime.topology.membership import Membership
 
@@ -95,10 +96,10 @@ def existing_zones(found: Mapping[Key, ExistingResource]) -> dict[str, str]:
 def make_plan(services: Aws, topology: Topology, pinned: Mapping[str, str] | None = None) -> PlanWithCost:
     """Preview `up`. `pinned`: base images of a saved plan; {} chooses the newest ones."""
     now = datetime.now(UTC)
-    architectures.check_sizes(topology)
+    group_architectures.check_sizes(topology)
     found = find(services, topology.name)
     if ("bucket", topology.name) in found:
-        architectures.check_deployed_release(topology)
+        group_architectures.check_deployed_release(topology)
     begun = base_images.choose_base_images(services, topology, found, pinned)
     baked = base_images.baked(found, begun)
     is_stack = stacks.is_stack(found)

@@ -17,7 +17,6 @@ RELEASE = "primetime:release"  # on a machine whose launch template has got anot
 REPLACING = "primetime:replacing"  # on a launch template: name, zone and address of the node that is being replaced
 # on images and machines that become one: the version, and the base image
 BAKE, BASE = "primetime:bake", "primetime:base"
-STACK = "aws:cloudformation:stack-id"  # only AWS can set this tag
 STOPPED = ["stopping", "stopped"]
 DELETED = ("deleting", "deleted")  # states of a volume that lists still show
 ALIVE = ["pending", "running", *STOPPED]

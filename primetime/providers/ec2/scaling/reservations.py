@@ -9,9 +9,9 @@ from datetime import UTC, datetime, timedelta
 from primetime.core.errors import Problem
 from primetime.drivers.aws.errors import AwsError
 from primetime.drivers.aws.load_balancer import Reservation
-from primetime.providers.ec2.billing.prices import RESERVED_UNIT, price
 from primetime.providers.ec2.resources.existing import Aws, ExistingResource
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2.prices import RESERVED_UNIT, price
 from primetime.topology.shows.crowds import RESERVING_REGIONS, reserved_units
 from primetime.topology.shows.schedule import broadcasts
 

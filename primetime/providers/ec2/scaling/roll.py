@@ -34,8 +34,8 @@ from primetime.providers.ec2.resources.lookup import find
 from primetime.providers.ec2.resources.step_context import StepContext
 from primetime.providers.ec2.scaling import launch_failures, member_logs
 from primetime.providers.ec2.scaling.roll_plan import Move, Next, Part, decide
-from primetime.providers.ec2.scaling.show_risks import record_image
 from primetime.topology import Topology
+from primetime.topology.ec2.show_risks import record_image
 
 TAG = "primetime:roll"
 GOES_S = up_down.DRAINED_S

@@ -8,13 +8,13 @@ from datetime import UTC, datetime
 from functools import partial
 
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup
-from primetime.drivers.aws.tags import NAME, OWNER, is_held
+from primetime.drivers.aws.tags import NAME, OWNER, STACK, is_held
 from primetime.providers.ec2 import parking
 from primetime.providers.ec2.planning.preview import PlanWithCost
-from primetime.providers.ec2.resources.existing import STACK, Aws
-from primetime.providers.ec2.scaling import show_risks
+from primetime.providers.ec2.resources.existing import Aws
 from primetime.providers.ec2.scaling.group_sizes import describe
 from primetime.topology import Topology, cloud_of
+from primetime.topology.ec2 import show_risks
 from primetime.topology.ec2.schedule import TOLERANCE, follows_shows, size_at
 
 

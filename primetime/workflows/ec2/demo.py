@@ -17,13 +17,13 @@ from primetime.core.messages.progress import SILENT, Reporter
 from primetime.core.paths import home
 from primetime.core.records import identity
 from primetime.drivers.aws.regions import configured_region
-from primetime.providers.ec2.billing import prices
 from primetime.providers.ec2.boot import base_images
 from primetime.providers.ec2.demo import instance, resources
 from primetime.providers.ec2.demo.resources import Demo, Launch
 from primetime.providers.ec2.resources.existing import Aws, aws
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
+from primetime.topology.ec2 import prices
 
 SIZE, RELEASE = "m6i.xlarge", "bookworm"
 LIFETIME = timedelta(hours=4)

@@ -12,8 +12,7 @@ from primetime.drivers.aws.autoscaling import AutoScalingDriver
 from primetime.drivers.aws.autoscaling_types import AutoScaleGroup, ScheduledAction
 from primetime.drivers.aws.ec2 import Ec2Driver
 from primetime.drivers.aws.errors import AwsError, ImageNotFound
-from primetime.drivers.aws.tags import LAUNCH_IMAGE
-from primetime.providers.ec2.resources.existing import STACK
+from primetime.drivers.aws.tags import LAUNCH_IMAGE, STACK
 from primetime.topology.ec2.schedule import LONGEST_LEAD, TOLERANCE, due_until, scheduled_size
 from primetime.topology.shows.declared_shows import Show
 from primetime.topology.shows.schedule import broadcasts
