@@ -14,6 +14,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.guards.confirmation import ACCEPT, Answer
 from primetime.core.records import identity
 from primetime.drivers.ssh.revoked_keys import fingerprints
+from primetime.inventory.records.accepted_votes import list_accepted
 from primetime.inventory.records.checkout import Origin, from_known_keys
 from primetime.inventory.records.cluster_state import ClusterState, state_of
 from primetime.inventory.records.contents import KEY, SHOW
@@ -48,6 +49,7 @@ class GuardRecord:
     operators: Mapping[str, str] = field(default_factory=dict)  # fingerprint → name
     revoked: Mapping[str, str] = field(default_factory=dict)  # the same for former keys
     knows_keys: bool = True  # otherwise only the hosts' authorized_keys have the complete lists
+    accepted: tuple[str, ...] = ()  # by new members of the collectors' group
     origins: Mapping[str, Origin] = field(default_factory=dict)  # by the names of `values` and of their parts
     text: str = ""  # the guarded keys as YAML
     # Only `update` changes these three. The first two are None up to 0.11.0, which has records of their own.
@@ -82,6 +84,7 @@ class GuardRecord:
             operators=operators,
             revoked={key: name for key, name in {**revoked, **listed}.items() if key not in operators},
             knows_keys=earlier.knows_keys if earlier else True,
+            accepted=list_accepted(topology),
             origins=earlier.origins if earlier else {},
             text=earlier.text if earlier else "",
         )
@@ -120,6 +123,7 @@ class GuardRecord:
             protect_shows=self.protect_shows or topology.protect_shows,
             protect_data=self.protect_data or topology.protect_data,
             operators={**self.operators, **new_keys},
+            accepted=tuple(dict.fromkeys((*self.accepted, *list_accepted(topology)))),
         )
 
     def imposed_on(self, topology: Topology) -> Topology:
@@ -212,5 +216,6 @@ def _decode(data: dict[str, Any], name: str) -> GuardRecord:
         data = data | {"protect_shows": True}
         origins.pop("protect_shows", None)
     decoded = {"shows": tuple(data["shows"]), "timed": tuple(timed), "origins": origins}
+    decoded["accepted"] = tuple(data.get("accepted", ()))
     decoded["extensions"] = {show: datetime.fromisoformat(end) for show, end in data.get("extensions", {}).items()}
     return from_known_keys(GuardRecord, {"knows_keys": not data["has_operators"]} | data | decoded)

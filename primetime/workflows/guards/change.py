@@ -16,7 +16,7 @@ from primetime.core.guards.objections import Objection
 from primetime.core.guards.refusals import is_empty_variable
 from primetime.core.messages.progress import SILENT, Progress
 from primetime.inventory import protection
-from primetime.inventory.records import guard_record, origin_recording
+from primetime.inventory.records import accepted_votes, guard_record, origin_recording
 from primetime.inventory.records.cluster_state import ClusterState, state_of
 from primetime.inventory.records.guard_record import DamagedRecord, GuardRecord
 from primetime.inventory.records.record_review import Review
@@ -163,7 +163,9 @@ class Change:
         steps = [f"end {show.name} early" for show in shortened]
         if self.action == "up" and self.topology.scaling_collectors:  # new members converge themselves
             removed = set(self.record.shows) - {DRILL_SHOW, *self.topology.shows}
-            steps += [f"take the show {name} from each new collector" for name in sorted(removed)]
+            lost = [f"the show {name}" for name in sorted(removed)]
+            lost += accepted_votes.list_lost(self.record.accepted, self.topology)
+            steps += [f"take {what} from each new collector" for what in lost]
         return list(map(Interruption, steps))
 
     def _with_air(self, planned: Sequence[Interruption]) -> Situation:

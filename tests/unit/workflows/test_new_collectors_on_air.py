@@ -47,3 +47,29 @@ def test_up_removes_no_show(cluster):
     cluster.file.write_text(cluster.file.read_text().replace("- earlier\n", ""))
     assert cluster.run(["up", "--yes"]) == "on_air" and "take the show earlier" in cluster.stderr
     assert cluster.run(["up", "--yes", "--during-show"]) == ADMITTED
+
+
+POLLS = {"winner": {"choices": ["a", "b", "c"], "votes_per_viewer": 2}}
+SETTINGS = {"collector_origins": ["https://vote.example.org:443"]}
+
+
+@pytest.mark.parametrize(
+    ("edit", "lost"),
+    [
+        ({"polls": {"other": {"choices": ["a", "b"]}}}, "the poll winner"),
+        ({"polls": {"winner": POLLS["winner"] | {"choices": ["a", "b"]}}}, "the choice c of the poll winner"),
+        ({"polls": {"winner": {"choices": ["a", "b", "c"]}}}, "vote 2 of the poll winner"),
+        ({"settings": {"collector_origins": ["https://example.org"]}}, "the origin https://vote.example.org"),
+        ({"settings": SETTINGS | {"collector_tokens": "marked"}}, "the counting of votes without a token"),
+        ({"polls": POLLS | {"other": {"choices": ["a", "b"]}}}, ""),
+        ({"settings": {"collector_origins": ["https://vote.example.org", "https://example.org"]}}, ""),
+        ({"settings": {"collector_origins": ["*"]}}, ""),
+    ],
+)
+def test_up_may_add_to_what_counts_but_takes_nothing_away(cluster, edit, lost):
+    cluster.declare(on_air=True, polls=POLLS, settings=SETTINGS)
+    cluster.apply()
+    cluster.declare(on_air=True, **{"polls": POLLS, "settings": SETTINGS} | edit)
+    assert cluster.run(["up", "--yes"]) == ("on_air" if lost else ADMITTED)
+    assert not lost or f"take {lost} from each new collector" in cluster.stderr
+    assert cluster.run(["up", "--yes", "--during-show"]) == ADMITTED
