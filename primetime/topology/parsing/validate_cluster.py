@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import fields
+from fnmatch import fnmatchcase
 from ipaddress import IPv4Network
 from typing import Any
 
@@ -133,6 +134,7 @@ def check(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
         yield from _check_encryption(source, groups, resolved)
     if source.data.get("provider") == "ec2":
         yield from _scaling(source, groups)
+        yield from _data_on_members(source, groups)
         if resolved.get("base_proxy"):
             at = source.at("settings", "base_proxy")
             yield Problem(f"{at}: base_proxy does not work on EC2", "set it only for topologies of your own servers")
@@ -323,6 +325,27 @@ def _scaling(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
                     "write count, or use different groups",
                 )
             )
+
+
+def _data_on_members(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:
+    """AWS ends a member without asking, so no look at its files could protect them. Only spools are drained."""
+    for group in (group for group in groups if group.least is not None):
+        for name in filter(settings_classes().__contains__, inventory_groups(group.roles)):
+            cls = settings_classes()[name]
+            if kept := _irreplaceable_dirs(cls):
+                problem = f"group {group.name} scales, so {label(name)} would lose the data in {kept[0]}"
+                hint = "write count, or list that folder in replaceable_files if the role is your own"
+                yield Problem(f"{source.at('groups', group.name, 'min')}: {problem}", hint)
+
+
+def _irreplaceable_dirs(cls: type[RoleSettings]) -> list[str]:
+    if cls.quorum or cls.single or cls.max_hosts:  # refused above
+        return []
+    return [folder for folder in cls.data_dirs if not _is_matched(folder, cls.replaceable_files)]
+
+
+def _is_matched(folder: str, patterns: tuple[str, ...]) -> bool:
+    return any(fnmatchcase(f"{folder}/", f"{pattern.rstrip('/')}/*") for pattern in patterns)
 
 
 def _addresses(source: Source, groups: list[DeclaredGroup]) -> Iterator[Problem]:

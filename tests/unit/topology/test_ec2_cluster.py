@@ -99,6 +99,11 @@ from tests.support.aws.valid_topology import GOOD
             "13:82: group cache scales, but zookeeper cannot: write count, or use different groups",
         ),
         (
+            "roles: [redis], size: [m6i.large], cores: 2, memory_mb: 8192, count: 2",
+            "roles: [hdfs/datanode], size: [m6i.large], cores: 2, memory_mb: 8192, min: 1, max: 3",
+            "13:86: group cache scales, so hdfs/datanode would lose the data in /var/lib/hdfs: write count",
+        ),
+        (
             "spool_gb: 20",
             "spool_gb: 20, configured_within: 3h",
             "12:128: configured_within of group collector is '3h': write a time from 1m to 115m",
