@@ -80,6 +80,7 @@ def renew(config: Config, folder: Path, work: Path) -> str:
         lambda: issuer.issue(settings.names, records, settings.wait_s, journal.write),
         lambda text: parameters.put_parameter(config.parameter, pem.fit(text, MAX_BYTES), {}, replace=True),
     )
+    parameters.erase_history(config.parameter)  # it has the old private key
     return f"renewed until {bundle.ends:%Y-%m-%d}, because {reason}"
 
 

@@ -71,6 +71,19 @@ class ParametersDriver(AwsDriver, BaseDriver):  # type: ignore[misc]
             "PutParameter", Name=name, Value=value, Type=SECURE, Overwrite=replace, Tags=marks, Tier=TIER
         )
 
+    def erase_history(self, name: str) -> None:
+        """Push a parameter's earlier values out of its history, if it exists and has any.
+
+        AWS deletes no single version. Deleting the parameter would leave its readers without it for 30 s.
+        """
+        try:
+            present = self.connection.invoke("GetParameter", Name=name, WithDecryption=True)["Parameter"]
+        except NotFound:
+            return
+        if present["Version"] > 1:
+            for _ in range(KEPT_VERSIONS - 1):
+                self.put_parameter(name, present["Value"], {}, replace=True)
+
     def delete_parameters(self, names: list[str]) -> None:
         """Delete the existing parameters among `names`."""
         for start in range(0, len(names), DELETED_AT_ONCE):

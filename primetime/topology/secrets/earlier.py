@@ -10,6 +10,7 @@ import json
 from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 
+from primetime.core.messages.progress import Progress
 from primetime.topology import Topology
 from primetime.topology.secrets import given
 from primetime.topology.secrets.topology import declared, store
@@ -80,6 +81,24 @@ def drop_unneeded(topology: Topology, converged: Collection[str] = ()) -> None:
             kept.set({name + SUFFIX: json.dumps(needed)})
         else:
             kept.clear(name + SUFFIX, "[]")
+
+
+def erase_histories(topology: Topology, replaced: Sequence[str], progress: Progress) -> None:
+    """Delete the versions that Parameter Store keeps of these secrets, and of their earlier values.
+
+    It takes half a minute for each. The earlier values of backups are all needed.
+    """
+    kept = store(topology)
+    if not kept.is_read_by_hosts:
+        return
+    from primetime.topology.secrets.parameters import ParameterStore  # imported late: slow
+
+    assert isinstance(kept, ParameterStore)
+    for name in replaced:
+        if name not in OF_BACKUPS:
+            progress(f"erasing the earlier versions of {name}")
+            kept.erase_history(name)
+            kept.erase_history(name + SUFFIX)
 
 
 def _may_have_old_password(topology: Topology, name: str, converged: Collection[str]) -> bool:

@@ -8,7 +8,7 @@ from functools import cached_property
 
 from primetime.core.errors import UsageError
 from primetime.drivers.aws.errors import AlreadyExists
-from primetime.drivers.aws.ssm_parameters import KEPT_VERSIONS, MAX_BYTES, ParametersDriver
+from primetime.drivers.aws.ssm_parameters import MAX_BYTES, ParametersDriver
 from primetime.topology.ec2 import names as ec2_names
 from primetime.topology.secrets.store import Entry
 from primetime.topology.secrets.value import Value
@@ -64,13 +64,8 @@ class ParameterStore:
         self._driver.delete_parameters([self.path + name])
 
     def erase_history(self, name: str) -> None:
-        """Push a secret's earlier values out of its history, which every reader of the secret can read too.
-
-        AWS deletes no single version. Deleting the parameter would leave starting machines without it for 30 s.
-        """
-        text = self._driver.get_parameter(self.path + name)
-        for _ in range(KEPT_VERSIONS - 1) if text is not None else ():
-            self._driver.put_parameter(self.path + name, str(text), {}, replace=True)
+        """Delete a secret's earlier values, which every reader of the secret can read too."""
+        self._driver.erase_history(self.path + name)
 
     def _put(self, name: str, text: str, replace: bool) -> bool:
         from primetime.certificates import pem, renewal  # imported late, because it slows every start

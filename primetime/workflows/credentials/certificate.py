@@ -20,6 +20,7 @@ from primetime.inventory import phones
 from primetime.inventory.records.revocations import require_none_listed
 from primetime.maintenance import collector_certificates
 from primetime.topology import Topology
+from primetime.topology.secrets import earlier
 from primetime.topology.secrets import topology as secrets
 from primetime.workflows.guards.change import Change
 from primetime.workflows.guards.changing import Terms, changing
@@ -51,6 +52,7 @@ def store(topology: Topology, files: Sequence[str], reporter: Reporter = SILENT)
     with changing(topology, "certificate set") as change:
         secrets.store(topology).set({SECRET: bundle.line})
         _make_ticket_key(change)
+        earlier.erase_histories(topology, [SECRET], reporter.progress)
     return bundle
 
 
@@ -135,6 +137,7 @@ def _set_up_https(change: Change, reporter: Reporter, collector: str) -> str | N
     require_none_listed(topology, change.record, "run git pull, or remove that key from operators")
     with change.applying(only_keys=True):
         _make_ticket_key(change)
+        earlier.erase_histories(topology, [SECRET], reporter.progress)
         report = converge(topology, limit=[collector], progress=reporter.progress)
         change.exit_code = 1 if report.failures else 0
         change.record_commit()
@@ -170,6 +173,7 @@ def _issue_if_due(topology: Topology, now: bool, reporter: Reporter) -> pem.Bund
                 lambda: issuer.issue(names, dns.records(settings.acme_dns), settings.acme_wait_s, reporter.progress),
                 lambda text: secrets.store(topology).set({SECRET: text}),
             )
+            earlier.erase_histories(topology, [SECRET], reporter.progress)
     return bundle
 
 

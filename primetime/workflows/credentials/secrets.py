@@ -56,10 +56,27 @@ def set_secret(
     topology: Topology, name: str, text: str, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES
 ) -> None:
     """Store a value. UsageError if it is not one printable line, or too long."""
-    _set(topology, name, text, reporter, overrides, erases=True)
+    _set_all(topology, {name: text}, reporter, overrides)
 
 
-def _set(topology: Topology, name: str, text: str, reporter: Reporter, overrides: Overrides, *, erases: bool) -> None:
+def _set_all(topology: Topology, texts: Mapping[str, str], reporter: Reporter, overrides: Overrides) -> None:
+    """The values are all stored before the slow erasure of the old ones."""
+    checked = {_check(topology, name, text, reporter): text for name, text in texts.items()}
+    with changing(topology, "secret set", overrides) as change:
+        token_keys.before_replacing(change, checked)
+        for name, text in checked.items():
+            given.note(topology, secrets.declared(topology)[name][1], text)
+        replaced = earlier.replace(topology, checked)
+        converge_record.note_new_secrets(topology, list(checked))
+        if backup_keys.SECRET in checked:
+            kept_key.note(topology, checked[backup_keys.SECRET])
+            if saved := backup_keys.keep_copy(topology):
+                reporter.print(saved)
+        _erase(topology, replaced, reporter)
+
+
+def _check(topology: Topology, name: str, text: str, reporter: Reporter) -> str:
+    """Return the secret's declared name. UsageError if the value does not fit."""
     name = secrets.require_declared(topology, name)
     if not text or not text.isprintable():
         raise UsageError(f"{name} was not set", hint="pass one line of printable characters on standard input")
@@ -75,31 +92,13 @@ def _set(topology: Topology, name: str, text: str, reporter: Reporter, overrides
         from primetime.certificates import external_account  # imported late: slow
 
         external_account.parse(text)
-    with changing(topology, "secret set", overrides) as change:
-        token_keys.before_replacing(change, {name: text})
-        given.note(topology, secret, text)
-        replaced = earlier.replace(topology, {name: text})
-        converge_record.note_new_secrets(topology, [name])
-        if name == backup_keys.SECRET:
-            kept_key.note(topology, text)
-            if saved := backup_keys.keep_copy(topology):
-                reporter.print(saved)
-        _erase(topology, replaced if erases else [], reporter)
+    return name
 
 
 def _erase(topology: Topology, replaced: Sequence[str], reporter: Reporter) -> None:
-    """Delete the values that nothing needs any more. Those of backups are all needed."""
+    """Delete the values that nothing needs any more."""
     earlier.drop_unneeded(topology)
-    store = secrets.store(topology)
-    if not (replaced and store.is_read_by_hosts):
-        return
-    from primetime.topology.secrets.parameters import ParameterStore  # imported late: slow
-
-    assert isinstance(store, ParameterStore)
-    for name in replaced:
-        if name not in earlier.OF_BACKUPS:
-            reporter.progress(f"erasing the earlier versions of {name}")
-            store.erase_history(name)
+    earlier.erase_histories(topology, replaced, reporter.progress)
 
 
 def put_back(topology: Topology, name: str, reporter: Reporter = SILENT, overrides: Overrides = NO_OVERRIDES) -> None:
@@ -117,16 +116,16 @@ def set_kept(
 ) -> list[str]:
     """Store the values in a folder of `secret keep`, and return their names."""
     declared = secrets.declared(topology)
-    names = []
+    texts = {}
     for name, text in kept_outside.read_secrets(folder).items():
-        if name not in declared:
+        if name in declared:
+            texts[name] = text.removesuffix("\n").removesuffix("\r")
+        else:
             reporter.print(f"left out {name}, which {topology.name} does not use")
-            continue
-        # A recovery does not wait for AWS, and replaces only values that were made a moment ago.
-        _set(topology, name, text.removesuffix("\n").removesuffix("\r"), reporter, overrides, erases=False)
-        names.append(name)
-    kept_secrets.note(topology, names)
-    return names
+    if texts:
+        _set_all(topology, texts, reporter, overrides)
+    kept_secrets.note(topology, list(texts))
+    return list(texts)
 
 
 def accept(topology: Topology, names: Sequence[str]) -> list[Replaced]:

@@ -152,6 +152,9 @@ def test_the_renewer_replaces_the_secret_once_and_after_a_revocation(
     server.revoke(revoked := stored())
     assert scheduled.renew(config, tmp_path, tmp_path).endswith(renewal.REQUESTED)
     assert stored().key != revoked.key
+    invoke = ParametersDriver(region=REGION).connection.invoke
+    history = invoke("GetParameterHistory", Name=PARAMETER, WithDecryption=True)
+    assert {pem.read(version["Value"]).line for version in history["Parameters"]} == {stored().line}
 
 
 def test_the_renewer_binds_its_account_with_a_secret_that_no_collector_reads(

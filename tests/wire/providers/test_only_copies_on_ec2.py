@@ -75,7 +75,7 @@ def test_messages_in_queues_and_an_archive_in_the_cluster_s_bucket_are_only_copi
 
 
 @pytest.mark.usefixtures("moto", "small_bundle")
-def test_a_rotated_secret_is_in_no_version_of_any_parameter(tmp_path, monkeypatch):
+def test_a_replaced_secret_is_in_no_version_of_any_parameter(tmp_path, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     (tmp_path / "evening.yml").write_text(TOPOLOGY)
     topology = load(str(tmp_path / "evening.yml"))
@@ -91,9 +91,12 @@ def test_a_rotated_secret_is_in_no_version_of_any_parameter(tmp_path, monkeypatc
     [first] = list_versions()
     secrets.set_secret(topology, "redis_shipper", "the second")
     assert list_versions() == {"the second", f'["{first}"]'}
+    monkeypatch.setattr(secrets.kept_outside, "read_secrets", lambda _: {"redis_shipper": "a kept one\n"})
+    secrets.set_kept(topology, tmp_path)
+    assert list_versions() == {"a kept one", '["the second"]'}
     secrets.rotate(topology, ["redis_shipper"])
     [third] = list_versions()
-    assert third not in (first, "the second")
+    assert third not in (first, "the second", "a kept one")
 
 
 def test_a_kind_of_resource_is_protected_until_it_is_listed_as_replaceable(monkeypatch):
