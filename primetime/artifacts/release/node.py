@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -24,6 +25,8 @@ _DEFAULTS = ("--global=false", "--dry-run=false", "--package-lock=true", "--bin-
 _NEVER_RUN = ("preinstall", "install", "postinstall", "prepare", "heroku-prebuild", "heroku-postbuild")
 _VARIABLES = {"NODE_ENV": "production"}
 _CHOOSING_NPM = 10  # earlier ones ignore --cpu and --os
+_OUT_OF_SYNC = re.compile(r"(?m)^npm \S+ ((?:Invalid: lock file|Missing: ).*)")
+_SHOWN_LINES = 8
 _STAND_IN = Path(__file__).with_name("npm.sh")
 
 
@@ -132,7 +135,10 @@ def _npm(building: Building, *words: str) -> None:
         problem = f"npm {words[0]} failed for {building.source}"
         if is_network_failure(output):
             raise download_error(problem, output, is_preparable=False)
-        tail = "\n".join(output.splitlines()[-8:])
+        if differences := _OUT_OF_SYNC.findall(output):
+            lines = [*differences[:_SHOWN_LINES], "package-lock.json must match package.json"]
+            raise UsageError("\n".join([f"{problem}:", *lines]), hint=f"run npm install in {building.source}")
+        tail = "\n".join(output.splitlines()[-_SHOWN_LINES:])
         raise PrimetimeError(f"{problem}. Fix this and run the command again. npm's output:\n{tail}")
 
 

@@ -19,6 +19,7 @@ from pathlib import Path
 from primetime.artifacts import uv
 from primetime.artifacts.release import (
     command,
+    compiled_lists,
     packing,
     python_locks,
     python_packages,
@@ -70,6 +71,8 @@ def _find_unmet(plan: Plan) -> Iterator[Problem]:
     packages = python_packages.find(folder)
     if packages and packages.name == PROJECT:
         yield Problem(f"the dependencies of {PROJECT} are not locked, so builds can differ", "run uv lock")
+    if packages and packages.name in LISTS:
+        yield from compiled_lists.find_unused_lock(packages.folder / packages.name)
     if not packages and (folder / "Pipfile").is_file():
         yield Problem("the packages of Pipfile are not installed", "run pipenv requirements >requirements.txt")
 

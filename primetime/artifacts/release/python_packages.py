@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from primetime.artifacts import uv
-from primetime.artifacts.release import python_locks, source
+from primetime.artifacts.release import compiled_lists, python_locks, source
 from primetime.artifacts.release.python_locks import POETRY_LOCK, PROJECT, UV_LOCK, Table, read_toml, tool
 from primetime.core.downloads.requirement_lists import RequirementList, files_of, is_project, read_lines
 from primetime.core.errors import UsageError
@@ -157,6 +157,7 @@ def has_programs(folder: Path) -> bool:
 
 def _of_list(file: Path, settings: Sequence[Path]) -> Packages:
     inputs.read_bytes(file, "a list of requirements")  # refuses an unreadable one with the cause
+    compiled_lists.refuse_outdated(file)
     listed = RequirementList(file, file.parent)
     lines = [line for each in listed.files() for line in read_lines(each)]
     logins: dict[str, str] = {}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import re
+import shlex
 import shutil
 import stat
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -19,6 +20,7 @@ _APP_HOME = "/var/lib/app"
 _MAX_MB = 2048
 _LFS_POINTER = re.compile(rb"version https://git-lfs\.github\.com/spec/v1\r?\n(.*\n)*oid sha256:")
 _MAX_POINTER_BYTES = 1024
+_UPDATE_SUBMODULES = "run git submodule update --init --recursive"
 _OWN_DATABASES = ("db.sqlite3", "development.sqlite3", "dev.db")  # as Django, Rails and Prisma name them
 
 
@@ -28,12 +30,24 @@ def check(folder: Path) -> None:
         raise UsageError(f"{folder} does not exist", hint="write the path of the app's folder as source under app")
 
 
+def refuse_moved_submodules(folder: Path) -> None:
+    """Raise UsageError if a submodule of the release is not at its recorded commit, as after a plain `git pull`."""
+    for moved in git_checkout.list_moved_submodules(folder):
+        names = (name for name, _ in _walk(folder, "", ignored.Rules(folder, ()).is_left_out))
+        if any(name.startswith(f"{moved}/") for name in names):
+            path = folder / moved
+            record = shlex.join(["git", "-C", str(path.parent), "add", path.name])
+            hint = f"{_UPDATE_SUBMODULES}. If you have moved it on purpose, run {record}"
+            raise UsageError(f"the submodule {path} is not at the commit that its repository records", hint=hint)
+
+
 def files(folder: Path, prebuilt: Sequence[str] = ()) -> dict[str, Path]:
     """Return {name: file} of the application, with a notice of what is left out.
 
     `prebuilt` are patterns of files that stay in, although git ignores them.
     UsageError for a link out of the folder, and for a submodule or a file of Git LFS that was not fetched.
     """
+    refuse_moved_submodules(folder)
     rules = ignored.Rules(folder, prebuilt)
     by_name = dict(_walk(folder, "", rules.is_left_out))
     for path in by_name.values():
@@ -86,7 +100,7 @@ def _refuse_unfetched(path: Path, is_in_repository: bool) -> None:
     """git leaves an empty folder in the place of a submodule, and a short text in that of a large file."""
     about = path.lstat()
     if stat.S_ISDIR(about.st_mode) and is_in_repository and git_checkout.is_submodule(path):
-        raise UsageError(f"the submodule {path} is not checked out", hint="run git submodule update --init --recursive")
+        raise UsageError(f"the submodule {path} is not checked out", hint=_UPDATE_SUBMODULES)
     if stat.S_ISREG(about.st_mode) and about.st_size < _MAX_POINTER_BYTES and _LFS_POINTER.match(path.read_bytes()):
         hint = "install git-lfs, and run git lfs install && git lfs pull"
         raise UsageError(f"{path} is only a pointer to a file of Git LFS", hint=hint)

@@ -111,6 +111,12 @@ def list_amended(folder: Path) -> set[str]:
     return {earlier for (_, _, how), (earlier, _, _) in pairwise(moves) if how.startswith("commit (amend)")}
 
 
+def list_moved_submodules(folder: Path) -> list[str]:
+    """The paths of the submodules below a folder that are at another commit than git's index has for them."""
+    status = _output(folder, "-c", "core.quotePath=false", "submodule", "status", "--recursive", "--", ".")
+    return re.findall(r"(?m)^\+\w+ (.+?)(?: \(\S+\))?$", status or "")
+
+
 def is_shallow(folder: Path) -> bool:
     return _output(folder, "rev-parse", "--is-shallow-repository") == "true"
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from primetime.artifacts import release as releases
 from primetime.artifacts.release.runtime import Context
+from primetime.artifacts.release.source import refuse_moved_submodules
 from primetime.core import architectures, distributions, ssh
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.messages.progress import Reporter
@@ -37,6 +38,8 @@ def deploy_release(
     topology: Topology, tar: str | None, overrides: Overrides, reporter: Reporter
 ) -> tuple[releases.Release, list[str]]:
     """Deploy a built release, or else the source. Returns it, and the hosts that were down."""
+    if not tar:  # the guard would take an old submodule for a clone that is behind
+        refuse_moved_submodules(Path(deploy.declared(topology).source))
     terms = Terms(checks_commit=True, hosts=None if _has_release(topology) else ())  # a first one interrupts nothing
     with (
         changing(topology, "app deploy", overrides, terms) as change,

@@ -152,6 +152,15 @@ def test_of_a_package_s_variants_a_release_has_that_of_the_hosts(app, scripts):
 
 
 @with_npm
+def test_npm_s_outdated_lock_is_refused_with_the_difference_and_its_repair(app):
+    app.write({"package/package.json": '{"name": "pictures", "version": "1.0.0"}'})
+    subprocess.run(["tar", "-cf", "pictures.tar", "package"], cwd=app.folder, check=True)
+    app.write_package(dependencies={"pictures": "file:pictures.tar"})
+    with pytest.raises(UsageError, match=r"(?s)Missing: pictures@1\.0\.0 from lock file.*run npm install"):
+        app.build()
+
+
+@with_npm
 def test_an_npm_that_cannot_choose_the_hosts_packages_is_named(app, tmp_path, monkeypatch):
     (tmp_path / "npm").write_text("#!/bin/sh\necho 9.2.0\n")
     (tmp_path / "npm").chmod(0o755)

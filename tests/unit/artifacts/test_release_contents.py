@@ -6,6 +6,7 @@ import shlex
 import subprocess
 import tarfile
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,6 +14,7 @@ from primetime.artifacts import release
 from primetime.artifacts.release import procfile, source
 from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.workflows.app import releases
 from tests.support.words import arbitrary_words
 
 
@@ -180,6 +182,29 @@ def commit(folder: Path) -> None:
     git(folder, "commit", "-m", "files")
 
 
+@pytest.mark.parametrize("way_on", ["update", "record", "leave out"])
+def test_a_submodule_at_another_commit_is_refused_with_both_ways_on(folder, monkeypatch, way_on):
+    monkeypatch.setenv("GIT_ALLOW_PROTOCOL", "file")
+    library = folder.with_name("library")
+    for each in (library, folder):
+        write(each, {"version": "recorded"})
+        git(each, "init")
+        commit(each)
+    git(folder, "submodule", "add", str(library), "vendor/our library")
+    commit(folder)
+    write(folder, {"vendor/our library/version": "moved"})
+    commit(folder / "vendor/our library")
+    with pytest.raises(UsageError, match="our library is not at the commit") as refusal:
+        source.files(folder)
+    update, record = refusal.value.hint.removeprefix("run git ").split(". If you have moved it on purpose, run git ")
+    if way_on == "leave out":
+        write(folder, {".primetimeignore": "vendor\n"})
+    else:
+        git(folder, *shlex.split(update if way_on == "update" else record))
+    packed = source.files(folder).get("vendor/our library/version")
+    assert (packed and packed.read_text()) == {"update": "recorded", "record": "moved"}.get(way_on)
+
+
 def test_a_clone_without_its_submodules_is_refused_with_the_command_that_fetches_them(folder, monkeypatch):
     monkeypatch.setenv("GIT_ALLOW_PROTOCOL", "file")
     fonts, theme, clone = (folder.with_name(name) for name in ("fonts", "theme", "clone"))
@@ -265,3 +290,12 @@ def test_a_procfile_s_words_and_declared_variables_arrive_as_written(folder, lan
     folder.rename(folder.parent / "app")
     printed = subprocess.check_output([folder.parent / "run/web"], env={"PATH": "/usr/bin:/bin", **declared}, text=True)
     assert printed.split("\0")[:-1] == [*words, *declared.values()]
+
+
+def test_a_deploy_names_a_moved_submodule_before_its_guards_advise_a_pull(folder, monkeypatch):
+    write(folder, {"vendor/version": "moved"})
+    monkeypatch.setattr(source.git_checkout, "list_moved_submodules", lambda _: ["vendor"])
+    monkeypatch.setattr(releases.deploy, "declared", lambda _: SimpleNamespace(source=folder))
+    monkeypatch.setattr(releases, "changing", lambda *_: pytest.fail("the guards have come first"))
+    with pytest.raises(UsageError, match="git submodule update --init --recursive"):
+        releases.deploy_release(None, None, None, None)
