@@ -52,8 +52,10 @@ def print_changes(console: Console, report: ConvergeReport, *, dry: bool) -> Non
         for node, operation in report.changes:
             if node in report.new_hosts:
                 console.detail(f"changed {node}: {operation}")
-    if report.changed or report.failures:
+    possible = sum(planned.outcome == "depends" and not planned.unlikely for planned in report.plan) if dry else 0
+    if report.changed or report.failures or possible:
         made = f"{plural(report.changed, 'change')} {'to make' if dry else 'made'}"
+        made += f", {possible} more that may follow" if possible else ""
         console.print(f"converge: {made}, {plural(report.operations, 'operation')} checked")
     else:
         console.print("converge: no changes")

@@ -81,9 +81,7 @@ class App:
                 continue
             purpose = f"environment variable ${name} of {self.name}"
             random_bytes = 32 if origin == MADE else 0
-            secrets.append(
-                Secret(name, purpose, "a converge restarts the app, slot by slot", random_bytes=random_bytes)
-            )
+            secrets.append(Secret(name, purpose, "the app restarts, slot by slot", random_bytes=random_bytes))
         return secrets
 
 

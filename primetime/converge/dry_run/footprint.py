@@ -6,6 +6,7 @@ wrote a file, installed packages or started a service.
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Iterable
 from functools import lru_cache
@@ -16,7 +17,7 @@ OWN_PREFIXES = (
     *("/etc/primetime/", "/opt/primetime/", "/var/lib/primetime", "/srv/app/", "/var/lib/app"),
     *("/etc/systemd/system/primetime-", "unit:primetime-"),
 )
-_PATH = re.compile(r"(?<![\w.:@/$}-])/[\w.@%+,~:-]+(?:/[\w.@%+,~:-]+)*")
+_PATH = re.compile(r"(?<![\w.:@/$}-])/[\w.@%+,~:-]+(?:/+[\w.@%+,~:-]+)*")
 _UNIT = re.compile(r"\b([\w@-]+)\.(?:service|timer|path|socket)\b")
 _SYSTEMCTL = re.compile(r"\bsystemctl\b((?: +[^ ;|&\n]+)+)")
 _STOP = re.compile(r"\bsystemctl +(?:--?\S+ +)*(?:stop|disable|mask) ")
@@ -52,7 +53,7 @@ class Footprint(NamedTuple):
     @lru_cache(4096)  # operations and hosts share most commands
     def of(cls, text: str) -> Footprint:
         text = _REDIRECTION.sub("", text)
-        paths = {path.rstrip(":,.") for path in _PATH.findall(text)}
+        paths = {posixpath.normpath(path.rstrip(":,")).rstrip(":,.") for path in _PATH.findall(text)}
         names = {path for path in paths if not path.startswith(_IGNORED_PREFIXES) and path not in _TEMP_FOLDERS}
         names |= {f"unit:{unit}" for unit in _UNIT.findall(text)}
         for arguments in _SYSTEMCTL.findall(text):

@@ -15,6 +15,7 @@ APT = "bash -c 'apt-get install redis-server'"
     [
         ("/etc/primetime/redis/redis.conf", STAT.format("/etc/primetime/redis/redis.conf")),
         ("rm -rf /opt/primetime", STAT.format("/opt/primetime/jars-1")),
+        ("/etc//site/../shop/./x.conf", STAT.format("/etc/shop/x.conf")),
         ("mkdir -p /srv/a", "find /srv -type f"),
         ("systemctl restart primetime-redis", REDIS),
         ("/etc/systemd/system/primetime-redis.service", REDIS),
@@ -39,6 +40,7 @@ def test_a_command_that_names_the_same_object_invalidates_a_fact(command: str, q
         ("systemctl restart primetime-redis", REDIS.replace("redis", "collector")),
         ("systemctl restart primetime-redis 2>/dev/null", "id -Gn collector 2>/dev/null || true"),
         ("chmod 640 /etc/primetime/base/firewall.nft && systemctl restart primetime-redis", ALLOWED),
+        ("/etc//site/../site/./x.conf", "cat /etc/passwd"),
         ("mkdir -p /srv/a", STAT.format("/srv/a/b")),
         (APT, STAT.format("/etc/primetime/redis/redis.conf")),  # no package writes there
         (APT, "systemctl is-enabled primetime-redis"),

@@ -64,6 +64,13 @@ def test_an_unlikely_change_is_listed_only_with_verbose(capsys):
     assert "restart redis" not in markdown.report("Dry run", 0, [], {"plan": [UNLIKELY.to_json()]})
 
 
+def test_the_total_of_a_dry_run_counts_the_changes_that_may_follow(capsys):
+    likely = replace(UNLIKELY, unlikely=False)
+    plan = (WRITE, UNLIKELY, likely, replace(likely, node="b"))
+    print_changes(Console(), ConvergeReport(1, 9, (), (), plan=plan), dry=True)
+    assert capsys.readouterr().out.endswith("1 change to make, 2 more that may follow, 9 operations checked\n")
+
+
 def listed(state):
     predictions = ProjectPredictor(state, parts_of(state)).predict()
     return [
