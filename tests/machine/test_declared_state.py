@@ -185,7 +185,7 @@ def test_a_resumed_first_converge_is_one_line_and_the_next_one_changes_nothing(c
 
 
 def test_verify_fails_while_a_restart_is_due_and_the_next_converge_runs_it(project):
-    converge(project, 1, conf="greeting = evening", jobs={"new": [1, "true"]}, ends_at=3)
+    converge(project, 1, conf="greeting = evening", jobs={"new": [1, "true"]}, ends_at=3, is_killed=True)
     declare(project, conf="greeting = evening")
     verified = project.shell("primetime verify", 3)
     assert "Restart the shop" in verified.stdout + verified.stderr
@@ -207,6 +207,26 @@ def test_a_reload_that_ends_the_service_is_undone(project):
     more = 'systemd.service(service="shop", reloaded=True, _if=put("/etc/shop.extra", "x").did_change)'
     assert PUT_BACK in converge(project, 1, more=more)
     assert on(project, "systemctl is-active shop; ls /etc/shop.extra 2>/dev/null || true") == "active"
+
+
+def test_a_file_goes_back_if_the_role_s_own_check_fails_before_the_restart(project):
+    more = (
+        'extra = put("/etc/shop.extra", "x")\n'
+        'server.shell("false", _if=extra.did_change)\n'
+        'systemd.service(service="shop", restarted=True, _if=extra.did_change)'
+    )
+    output = converge(project, 1, conf="greeting = taken", more=more)
+    assert "shop had not taken the change of /etc/shop.extra, so that was put back." in output
+    assert on(project, "cat /etc/shop.conf; ls /etc/shop.extra 2>/dev/null || true") == "greeting = taken"
+
+
+def test_a_withdrawn_instance_stops_and_a_withdrawn_group_is_left(project):
+    look = "systemctl is-active work@1 work@2; systemctl is-enabled work@2; id -nG ada"
+    kept = 'put_unit("work@", "ExecStart=/bin/sleep infinity"); systemd.service("work@1", enabled=True)'
+    converge(project, more=f'{kept}; systemd.service("work@2", enabled=True); server.user("ada", groups=["sudo"])')
+    assert on(project, look).split() == ["active", "active", "enabled", "ada", "sudo"]
+    converge(project, more=kept)
+    assert on(project, look).split() == ["active", "inactive", "disabled", "ada"]
 
 
 def test_a_service_of_no_role_that_ran_before_must_still_run_unless_an_operation_has_stopped_it(project):

@@ -123,8 +123,9 @@ def declaring(project, line):
 
 
 def halting(project):
-    """A converge ends after the team's role has written its program."""
-    halt = '    from pyinfra.operations import server\n    server.shell(commands="false")\n    systemd_unit.keep('
+    """A converge is killed after the team's role has written its program."""
+    kill = "python.call(function=lambda: os.kill(os.getpid(), 9))"
+    halt = f"    import os\n    from pyinfra.operations import python\n    {kill}\n    systemd_unit.keep("
     return edited(project, "roles/counter/deploy.py", "    systemd_unit.keep(", halt)
 
 
@@ -245,7 +246,7 @@ def test_a_team_s_role_gets_its_program_back(project):
 def test_the_next_converge_puts_back_what_an_interrupted_one_has_written(project):
     with edited(project, "templates/counter/counter.py", "import socket", "import sokcet"):
         with halting(project):
-            fail_to_converge(project)
+            project.shell("primetime converge", 1)
         on(project, "box-1", "systemctl restart primetime-counter || true")  # as a reboot would
         error = fail_to_converge(project)["box-1"]
     assert "No module named 'sokcet'" in error and PUT_BACK in error

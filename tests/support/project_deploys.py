@@ -51,13 +51,15 @@ def prepared(project, *lines, confines_errors=False, keeps_records=False):
     return state
 
 
-def run(state):
-    """(failures, skipped roles)."""
+def run(state, is_killed=False):
+    """(failures, skipped roles). With `is_killed`, a failure stands for a kill, after which nothing is put back."""
     watch, dependants = ProgressTracker(lambda message: None), Dependants()
     state.callback_handlers += [watch, dependants]
     state.is_executing = True
     dependants.begin(state)
     running.run(state, watch, dependants)
+    if not is_killed:
+        watch.failures.put_back(state)
     return watch.failures.found, list(map(str, dependants.not_tried))
 
 

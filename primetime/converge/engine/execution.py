@@ -67,7 +67,9 @@ class Execution:
             self._run_phases(order, installs)
         self.tracker.failures.collect(state)
         self.tracker.save_durations()
-        return login_guard.end()
+        undone = login_guard.end()
+        self.tracker.failures.put_back(state)
+        return undone
 
     def _run_phases(self, order: Sequence[str], installs: Mapping[Host, Collection[str]]) -> None:
         of_phase = {phase: self._of_phase(order, phase) for phase in Phase}

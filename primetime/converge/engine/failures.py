@@ -21,13 +21,15 @@ from pyinfra.api.host import Host
 from pyinfra.api.state import State
 
 from primetime.converge import pyinfra_patches
+from primetime.converge.each_host import on_each
 from primetime.converge.engine import quoting
 from primetime.converge.engine.last_errors import LastErrors
 from primetime.converge.engine.skip_dependents import fails_host
 from primetime.converge.facts.fast_ssh import FastSSH, NamedLocalConnector
 from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code.state import is_of_project
-from primetime.converge.put_back.watch import is_watched
+from primetime.converge.put_back import after_failure
+from primetime.converge.put_back.watch import DID_NOT_RUN, is_watched
 from primetime.core.downloads.download_errors import is_network_failure
 from primetime.core.errors import PrimetimeError
 
@@ -82,6 +84,13 @@ class Failures:
             if host.name not in reported and (not op_hash or op_hash in state.ops[host]):
                 self.add(host, during, [])
 
+    def put_back(self, state: State) -> None:
+        """Undo the changes that services on the failed hosts have not taken, and add that to the failures."""
+        failures = {failure["host"]: failure for failure in self.found}
+        hosts = [host for host in state.inventory if host.name in failures]
+        for host, notes in on_each(hosts, lambda host: list(after_failure.put_back(host))).items():
+            failures[host.name]["said"] = "\n".join(filter(None, [failures[host.name]["said"], *notes]))
+
     def add(self, host: Host, operation: str, lines: list[str], exit_code: int | None = None) -> None:
         """Record a failure with these lines, or else with the host's last errors in the log."""
         said = "\n".join(lines or self._last_errors.lines_of(str(host.name)))
@@ -108,6 +117,8 @@ class Failures:
                 lines += [f"journal of {unit}:", *(f"    {line}" for line in new)]
         if is_of_project(state, error.op_hash) and any(not is_watched(host, unit) for unit in units):
             lines.append(_NOT_PUT_BACK)
+        if is_of_project(state, error.op_hash) and DID_NOT_RUN in output:
+            lines += after_failure.advise_on_order(host, error.op_hash)
         if is_network_failure("\n".join(output)):
             lines.append(_NO_NETWORK)
         return lines, error.exit_code

@@ -153,8 +153,8 @@ class ConvergeReport:
     `stays` has the `node`, `role` and `what` of other things that a removed role leaves, such as a login.
     `ran_before` are the (host, service) that ran before the first change, and that no operation has stopped.
     `unproved` are the (host, service) that were started without a trial, or failed a probe in the last converge.
-    `open_access` has the `node`, `what` and `reason` of each withdrawn key or sudo rule that still works, and the
-    arguments of the `command` on that host which ends it.
+    `open_access` has the `node`, `what` and `reason` of each withdrawn key, group or sudo rule that still works, and
+    the arguments of the `command` on that host which ends it.
     """
 
     changed: int

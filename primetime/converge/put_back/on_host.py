@@ -26,6 +26,7 @@ AWAITS_LOGIN = "/run/primetime-awaits-login"  # a new login deletes it, which co
 PROVEN_S = 60  # a process that systemd has started after a crash has accepted its files when it is this old
 NAMED_FILES = 5
 PUT_BACK = "Its last working files were put back"
+RECOVERED = f"{PUT_BACK}, and it runs on them. The change is still pending."
 
 Failure = tuple[str, list[str]]  # the problem, and the lines of its cause
 Doubts = dict[str, Any]  # changed `answers` by port, and the cause for each dependent that has `stopped`
@@ -223,13 +224,19 @@ def _without_headers(answer: str) -> str:
 
 def withdraw(service: str, versions: Sequence[str]) -> bool:
     """Put back the files of a service that still runs on them. Returns whether it has done so."""
+    keys, risk = put_back_untaken(service, versions)
+    return bool(keys) and not risk
+
+
+def put_back_untaken(service: str, versions: Sequence[str]) -> tuple[list[str], str]:
+    """Undo the changes that a service has not taken. Returns them, and the reason if they have to stay."""
     with _kept(service) as kept:
         keys = list(kept.entries)
-        if _find_risk(service, kept, keys, versions):
-            return False
-        _restore(kept, keys)
-        kept.forget(keys)
-        return True
+        risk = _find_risk(service, kept, keys, versions) if keys else ""
+        if not risk:
+            _restore(kept, keys)
+            kept.forget(keys)
+        return keys, risk
 
 
 @contextmanager
@@ -274,7 +281,7 @@ def _go_back(
     if cause := recover():
         return f"{PUT_BACK}, but it fails with them too: {cause[-1]}"
     kept.forget(keys)
-    return f"{PUT_BACK}, and it runs on them. The change is still pending."
+    return RECOVERED
 
 
 def _restore(kept: kept_files.KeptFiles, keys: list[str]) -> None:
@@ -309,9 +316,13 @@ def _is_program(path: str, command: str) -> bool:
     return is_module or (path in command.replace("=", " ").split() and os.access(path, os.X_OK))
 
 
-def _fail(problem: str, keys: list[str], cause: list[str], ending: str) -> None:
+def name_files(keys: Sequence[str]) -> str:
     more = f" and {len(keys) - NAMED_FILES} more" if len(keys) > NAMED_FILES else ""
-    changes = f" after the change of {', '.join(keys[:NAMED_FILES])}{more}" if keys else ""
+    return f"{', '.join(keys[:NAMED_FILES])}{more}"
+
+
+def _fail(problem: str, keys: list[str], cause: list[str], ending: str) -> None:
+    changes = f" after the change of {name_files(keys)}" if keys else ""
     sys.exit("\n".join([f"{problem}{changes}:", *(f"  {line}" for line in cause), ending]))
 
 

@@ -171,6 +171,19 @@ class Watch:
         trial = _Trial("reload", (), arguments) if action == "reload" else _Trial("start", ())
         return self._run_trial(StringCommand(f"systemctl {action} {self.service}.service"), trial, this, given)
 
+    def put_back_untaken(self, this: Host) -> tuple[list[str], str]:
+        """As in on_host.py, if this converge has changed files on which no trial has decided. Raises PrimetimeError."""
+        is_given_up = self._failure and on_host.RECOVERED not in self._failure[1].output_lines
+        if is_given_up or self._saved.keys() <= self.undone:
+            return [], ""
+        keys, risk = host_programs.call(
+            on_host, "put_back_untaken", this, service=self.service, versions=list_versions(this)
+        )
+        for op_hash, root in self._saved.items():
+            if not risk and any(kept_files.is_within_any(key, [root]) for key in keys):
+                self.undone.add(op_hash)
+        return keys, risk
+
     def is_restart_unfinished(self) -> bool:
         """For an `_if`, since the role declares its reloads later."""
         reloaded = [root for root, action in self.applied_by if action == "reload"]

@@ -36,7 +36,7 @@ _PATH_ARGUMENT = dict.fromkeys(("directory", "data_folder", "file", "link"), "pa
 _FILE_OPERATIONS = ("put", "template", "download", "link", "secret_file")
 _FOLDER_OPERATIONS = ("directory", "data_folder", "sync", "unpack_tar")
 _CHECKOUT_OPERATIONS = ("repo", "rsync")  # the names that they create are unknown
-_SECRET_OPERATIONS = ("secret_file", "own", "self_signed")  # the last two write a certificate with its key
+SECRET_OPERATIONS = ("secret_file", "own", "self_signed")  # the last two write a certificate with its key
 
 
 @dataclass
@@ -106,7 +106,7 @@ def declarations_of(state: State, host: Host, before: Record, query: Callable[[s
 
 def _add_operation(declared: Declarations, function: str, arguments: Mapping[str, Any], resources: Resources) -> None:
     """Add the secrets, links, units and folders of one operation, whichever role it belongs to."""
-    if function in _SECRET_OPERATIONS and "dest" in arguments:
+    if function in SECRET_OPERATIONS and "dest" in arguments:
         declared.secrets.add(posixpath.normpath(str(arguments["dest"])))
     if function == "link" and arguments.get("symbolic", True):
         shared = (path for path in resources.paths if not path.startswith(OWN_PREFIXES))

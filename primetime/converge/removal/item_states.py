@@ -1,10 +1,11 @@
-"""Observes, judges and removes a single file, line, key or cron job of a project's role (FORMAT.md).
+"""Observes, judges and removes a single item, such as a file or a key, of a project's role (FORMAT.md).
 
 Its text is sent to the host, so it imports only the standard library of Python 3.10.
 """
 
 from __future__ import annotations
 
+import grp
 import os
 import pwd
 import subprocess
@@ -16,6 +17,7 @@ from typing import TypedDict
 from primetime.converge import crontab_lines
 from primetime.converge.put_back import kept_files
 from primetime.converge.removal import access, places_on_host
+from primetime.health import units
 
 REPLACED = "/var/lib/primetime-replaced"
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system")
@@ -27,8 +29,10 @@ CRON_JOB = "cron"
 EDIT = "edit"  # of a file. It is never undone
 GRANT = "grant"  # a key or sudo rule that an edit has written. It stays too
 LOGIN = "login"  # an account, which stays too
+MEMBER = "member"  # a user's membership in a supplementary group
+INSTANCE = "instance"  # of a template unit
 LINES = (LINE, KEY)
-OF_USERS = (CRON_JOB, LOGIN)
+WITHOUT_PATH = (CRON_JOB, LOGIN, MEMBER, INSTANCE)
 # The verdicts on an item that is no longer declared. Any other is the reason for which it stays.
 GOES = "goes"
 IS_GONE = "is gone"
@@ -38,20 +42,24 @@ _BLOCK = (b"# BEGIN primetime", b"# END primetime")  # around the lines of the r
 
 
 class _LaterFields(TypedDict, total=False):
-    """`calls` and `answers` are explained in premises.py. `grants` are the keys or sudo rules in a whole file."""
+    """`calls` and `answers` are explained in premises.py. `grants` are the keys or sudo rules in a whole file.
+
+    `written` is a private file right after its operation, and stands in for the proof if that converge has not ended.
+    """
 
     calls: list[str]
     answers: dict[str, str]
     grants: list[str]
     is_in_new_file: bool
+    written: str
 
 
 class Item(_LaterFields):
-    """`place` is a path without links among its folders, or the user of a cron job or login.
+    """`place` is a path without links among its folders, an instance's name, or the user of any other item.
 
-    The path of a key begins with `~USER` until that user exists. `text` is a line, a key or a job's command, and `name`
-    a job's name. `readers` has `restart` or `reload` for each service that reads the file. `proof` is the item as a
-    converge has last left it. `is_own` is None until the host has seen whether the item was there before its role.
+    The path of a key begins with `~USER` until that user exists. `text` is a line, a key, a group or a job's command,
+    and `name` a job's name. `readers` has `restart` or `reload` for each service that reads the file. `proof` is the
+    item as a converge has last left it. `is_own` is None until the host has seen whether it was there before its role.
     """
 
     kind: str
@@ -92,7 +100,7 @@ class Claims:
 
     def include(self, item: Item) -> bool:
         """Whether an operation declares the item."""
-        if item["kind"] in OF_USERS:
+        if item["kind"] in WITHOUT_PATH:
             return False
         path = str(_path_of(item))
         if item["kind"] == FILE:
@@ -115,6 +123,11 @@ def observe(item: Item) -> str:
     kind = item["kind"]
     if kind == LOGIN:
         return item["place"] if item["place"] in {account.pw_name for account in pwd.getpwall()} else ""
+    if kind == MEMBER:
+        return "present" if item["place"] in _list_members(item["text"]) else ""
+    if kind == INSTANCE:
+        states = {units.run("systemctl", verb, item["place"]).strip() for verb in ("is-enabled", "is-active")}
+        return "present" if states & {"enabled", "active", "activating", "reloading"} else ""
     if kind == CRON_JOB:
         job = _find_job(item, _read_crontab(item["place"]))
         return f"{job.schedule} {job.command}" if job else ""
@@ -129,18 +142,21 @@ def judge(item: Item) -> str:
     """The verdict on an item that is no longer declared."""
     present = observe(item)
     backup = _find_backup(item) if item["kind"] == FILE else None
-    is_folder = present == NO_FILE and bool(item["proof"])
+    proofs = {item["proof"], item.get("written", "")} - {""}
+    is_folder = present == NO_FILE and bool(proofs)
     if not present or is_folder or (backup and present == _fingerprint(backup)):
         return IS_GONE
     if item["kind"] in (EDIT, GRANT, LOGIN):
         return "its role no longer declares it, and no converge undoes that"
-    if backup and present == item["proof"]:
+    if backup and present in proofs:
         return GOES
+    if item["kind"] == INSTANCE and not item["is_own"]:
+        return "its role no longer declares it, but its template is not the role's"
     if not item["is_own"]:
         return "its role no longer declares it, but it is data, or was there before the role"
-    if not item["proof"]:
+    if not proofs:
         return "its role no longer declares it, but others may have changed it"
-    if present != item["proof"]:
+    if present not in proofs:
         return "its role no longer declares it, but it was changed on the host"
     if item["kind"] == FILE and _is_packaged(item):
         return "its role no longer declares it, but it belongs to a package"
@@ -154,6 +170,10 @@ def remove(item: Item) -> None:
         if job := _find_job(item, lines):
             text = "".join(f"{line}\n" for line in crontab_lines.without_job(lines, job))
             subprocess.run(["crontab", "-u", item["place"], "-"], input=os.fsencode(text), check=True)
+    elif item["kind"] == MEMBER:
+        subprocess.run(_leaving_command(item), stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True)
+    elif item["kind"] == INSTANCE:
+        return  # it has been stopped, and has no file
     elif item["kind"] != FILE:
         _remove_line(item, _path_of(item))
     elif backup := _find_backup(item):  # it stays until `forget`, because a failed trial brings the file back
@@ -176,6 +196,7 @@ def forget(item: Item, claims: Claims) -> None:
     path = _path_of(item)
     backup = _find_backup(item)
     if item["kind"] == FILE:
+        _mend_links_of_unit(path)
         if backup and not claims.include(item) and _fingerprint(backup) == _fingerprint(path):
             backup.unlink()
             kept_files.remove_empty_folders(Path(REPLACED))
@@ -188,14 +209,18 @@ def forget(item: Item, claims: Claims) -> None:
 
 
 def can_grant(item: Item) -> bool:
-    """Whether an item may be, or have, a login key or a sudo rule."""
-    return item["kind"] in (KEY, GRANT) or (item["kind"] in (FILE, LINE) and access.can_grant(item["place"]))
+    """Whether an item may be, or have, a login key, a sudo rule or the rights of a group."""
+    if item["kind"] in (FILE, LINE):
+        return access.can_grant(item["place"])
+    return item["kind"] in (KEY, GRANT, MEMBER)
 
 
 def command_against(item: Item, claims: Claims) -> list[str]:
     """The command that deletes an item's keys or sudo rules, as far as the host has them and nothing declares them."""
     if not can_grant(item):
         return []
+    if item["kind"] == MEMBER:
+        return _leaving_command(item) if observe(item) else []
     path = str(_path_of(item))
     lines = read_lines(item)
     grants = access.list_grants(path, [item["text"]])
@@ -221,6 +246,33 @@ def last_file_of_unit(item: Item, going: Container[str]) -> str:
 def read_lines(item: Item) -> list[str]:
     """The lines of an item's file, without those of the role `base`."""
     return _read_lines(_path_of(item))
+
+
+def _list_members(group: str) -> list[str]:
+    """`usermod` takes a group's name or its number."""
+    with suppress(KeyError):
+        return _find_group(group).gr_mem
+    return []
+
+
+def _find_group(group: str) -> grp.struct_group:
+    return grp.getgrgid(int(group)) if group.isdigit() else grp.getgrnam(group)
+
+
+def _leaving_command(item: Item) -> list[str]:
+    return ["gpasswd", "--delete", item["place"], _find_group(item["text"]).gr_name]
+
+
+def _mend_links_of_unit(removed: Path) -> None:
+    """The links that enable a unit follow it, if its file has moved to another folder."""
+    folders = [Path(folder).resolve() for folder in UNIT_FOLDERS]
+    files = [folder / removed.name for folder in folders if (folder / removed.name).is_file()]
+    if removed.parent not in folders or not files:
+        return
+    for link in (*folders[0].glob("*"), *folders[0].glob("*/*")):
+        if link.is_symlink() and not link.exists() and Path(os.path.realpath(link)) == removed:
+            link.unlink()
+            link.symlink_to(files[0])
 
 
 def _read_lines(path: Path) -> list[str]:

@@ -1,25 +1,29 @@
-"""Finds the files, lines, keys, logins and cron jobs that a project's operations declare on a host."""
+"""Finds the items, such as files, lines, keys and cron jobs, that a project's operations declare on a host."""
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator, Mapping, Sequence
+import re
+from collections.abc import Collection, Container, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from pyinfra.api.host import Host
 
 from primetime.converge import pyinfra_patches
 from primetime.converge.operation_names import operation_name
+from primetime.converge.project_code.services import SERVICE_OPERATIONS
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import access, item_states, lasting
 from primetime.converge.removal.claims import Claim, Shape
 from primetime.converge.removal.declared import Declarations
-from primetime.converge.removal.item_states import CRON_JOB, EDIT, FILE, GRANT, KEY, LINE, LOGIN, Item
+from primetime.converge.removal.item_states import CRON_JOB, EDIT, FILE, GRANT, INSTANCE, KEY, LINE, LOGIN, MEMBER, Item
 from primetime.converge.removal.places import Places
 from primetime.converge.removal.premises import HostPremises
 from primetime.converge.removal.readers import Readers
 from primetime.converge.removal.record import Record, is_within_any
+from primetime.core.unit_files import unit_name
 from primetime.rolespec.settings import data_dirs
 
+_INSTANCE_NAME = re.compile(r"(?<=@).+(?=\.\w+$)")
 _KEY_OPERATIONS = ("user", "user_authorized_keys")
 
 
@@ -59,6 +63,9 @@ def find_things(state: ProjectState, host: Host, claims: Sequence[Claim], places
             things.append((op_hash, _cron_job({**data.global_arguments, **arguments}, title)))
         elif full_name == "pyinfra.operations.server.user":
             things.append((op_hash, Thing(LOGIN, str(arguments["user"]), f"the login {arguments['user']}")))
+            things += [(op_hash, _membership(str(arguments["user"]), group)) for group in list_groups(arguments)]
+        elif full_name in SERVICE_OPERATIONS:
+            things += [(op_hash, thing) for thing in _instances_of({**data.global_arguments, **arguments})]
         for claim in claims:
             if claim.op_hash == op_hash:
                 things += [(op_hash, thing) for thing in _things_of(claim, places, arguments, title)]
@@ -137,6 +144,25 @@ def _things_of(claim: Claim, places: Places, arguments: Mapping[str, Any], title
                 yield Thing(GRANT, place, f'a line of "{title}" in {path}', line, path=path)
 
 
+def list_groups(arguments: Mapping[str, Any]) -> list[str]:
+    """The supplementary groups in the arguments of an operation on a user."""
+    given = arguments.get("groups") or ()
+    return [group for each in ([given] if isinstance(given, str) else given) for group in str(each).split(",")]
+
+
+def _membership(user: str, group: str) -> Thing:
+    return Thing(MEMBER, user, f"the group {group} of {user}", group)
+
+
+def _instances_of(arguments: Mapping[str, Any]) -> Iterator[Thing]:
+    """The instance that an operation enables or keeps running. A restart or reload declares nothing."""
+    unit = unit_name(str(arguments.get("service")))
+    is_handler = any(map(arguments.get, ("restarted", "reloaded", "_if")))
+    is_wanted = arguments.get("enabled") or (arguments.get("running", True) and not is_handler)
+    if is_wanted and _INSTANCE_NAME.search(unit) and not any(map(arguments.get, ("user_mode", "machine"))):
+        yield Thing(INSTANCE, unit, unit)
+
+
 def _cron_job(arguments: Mapping[str, Any], title: str) -> Thing:
     sudo_user = arguments.get("_sudo_user") if arguments.get("_sudo") else None
     user = arguments.get("user") or arguments.get("_su_user") or sudo_user or "root"
@@ -145,11 +171,16 @@ def _cron_job(arguments: Mapping[str, Any], title: str) -> Thing:
 
 
 def _is_own(
-    thing: Thing, own_files: Container[str], data: Sequence[str], declared: Declarations, effects: Container[str]
+    thing: Thing, own_files: Collection[str], data: Sequence[str], declared: Declarations, effects: Container[str]
 ) -> bool | None:
     """Whether only its role has made it, as far as the record of roles shows that. `effects` are those of that role."""
     if thing.kind == CRON_JOB:
         return True if thing.name else None
+    if thing.kind == INSTANCE:  # a package may need the instances of its own template
+        template = _INSTANCE_NAME.sub("", thing.place)
+        return any(path.endswith(f"/systemd/system/{template}") for path in own_files)
+    if thing.kind == MEMBER:
+        return None
     if thing.kind == KEY:
         user = thing.label.rpartition(" ")[2]
         return True if user != "root" and f"{lasting.LOGIN} {user}" in effects else None

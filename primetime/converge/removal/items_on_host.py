@@ -43,6 +43,14 @@ def begin(recorded: Mapping[str, Item], declared: Mapping[str, Item]) -> None:
     _store(_with_declared(recorded, declared))
 
 
+def note_written(keys: Sequence[str]) -> None:
+    """Record these items as their operation has just left them, in case that the converge is killed."""
+    items = _load()
+    for key in items.keys() & keys:
+        items[key]["written"] = item_states.observe(items[key])
+    _store(items)
+
+
 def end(
     declared: Mapping[str, Item], made: Sequence[str], found: Sequence[str], verdicts: Mapping[str, str], spared: Spared
 ) -> dict[str, list[str]]:
@@ -54,6 +62,7 @@ def end(
     items = _with_declared(_load(), declared)
     for key in made:
         items[key]["proof"] = item_states.observe(items[key])
+        items[key].pop("written", None)
         items[key]["answers"] = declared[key]["answers"]
         if items[key]["kind"] == item_states.FILE and item_states.can_grant(items[key]):
             items[key]["grants"] = sorted(access.list_grants(items[key]["place"], item_states.read_lines(items[key])))
@@ -87,7 +96,9 @@ def survey(
         verdict = verdicts[key]
         if verdict == item_states.IS_GONE and _list_unfinished_readers([item]):
             verdict = item_states.GOES
-        elif verdict == item_states.GOES and item_states.last_file_of_unit(item, going) not in ("", *kept_units):
+        elif (verdict == item_states.GOES and item["kind"] == item_states.INSTANCE) or (
+            verdict == item_states.GOES and item_states.last_file_of_unit(item, going) not in ("", *kept_units)
+        ):
             verdict = STOPS
         matches = [name for name, place, *pattern in patterns if place == item["place"] and _matches(item, pattern)]
         surveys[key] = {"verdict": verdict, "matches": matches, "command": item_states.command_against(item, claims)}

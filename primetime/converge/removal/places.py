@@ -68,7 +68,7 @@ class Places:
         return self._now[path].name if path in self._now else path
 
     def of_item(self, item: Item) -> str:
-        if item["kind"] in item_states.OF_USERS:
+        if item["kind"] in item_states.WITHOUT_PATH:
             return item["place"]
         place = self._now[item["place"]]
         return place.name if item["kind"] == FILE else place.content

@@ -15,7 +15,7 @@ from pyinfra.api.host import Host
 from primetime.converge import host_programs, pyinfra_patches
 from primetime.converge.project_code.state import ProjectState
 from primetime.converge.put_back.watch import list_undone
-from primetime.converge.removal import claims, early_removal, item_states, items, items_on_host, lasting
+from primetime.converge.removal import claims, early_removal, item_states, items, items_on_host, lasting, written
 from primetime.converge.removal.claims import Shape
 from primetime.converge.removal.declared import declarations_of
 from primetime.converge.removal.deletion_command import LastWithdrawal, Withdrawal, list_effects
@@ -25,9 +25,11 @@ from primetime.converge.removal.item_states import (
     FILE,
     GOES,
     GRANT,
+    INSTANCE,
     IS_GONE,
     LINK_TO,
     LOGIN,
+    MEMBER,
     Item,
     Spared,
 )
@@ -82,9 +84,10 @@ class Withdrawals:
         surveys = self._judge(reshaped)
         going = {key: item for key, item in reshaped.items() if surveys[key]["verdict"] == GOES}
         self._remove_early(going | self._with_verdict(GOES), surveys)
+        written.note_private_files(self._state, self._host, self._declared)
         kept = {}
         for key, item in self._withdrawn.items():
-            stays = self._verdicts[key] not in (GOES, STOPS, IS_GONE) and item["kind"] != GRANT
+            stays = self._verdicts[key] not in (GOES, STOPS, IS_GONE) and item["kind"] not in (GRANT, MEMBER)
             if stays and not item["is_named"] and key not in self._against_access:
                 kept[item["label"]] = self._verdicts[key]
         return replace(
@@ -95,7 +98,7 @@ class Withdrawals:
         )
 
     def list_open_access(self) -> Iterator[tuple[str, str, list[str]]]:
-        """(label, reason, command that ends it) for each withdrawn key or sudo rule that still works."""
+        """(label, reason, command that ends it) for each withdrawn key, group or sudo rule that still works."""
         for key, command in sorted(self._against_access.items()):
             reasons = {GOES: NOT_REMOVED, IS_GONE: WAS_CHANGED}
             yield self._withdrawn[key]["label"], reasons.get(self._verdicts[key], self._verdicts[key]), command
@@ -125,8 +128,20 @@ class Withdrawals:
             spared=self._list_spared(),
         )
 
+    def _list_operations_on(self, user: str) -> list[Mapping[str, Any]]:
+        """The arguments of each operation that declares this user, in any role."""
+        calls = map(pyinfra_patches.call_of, self._state.ops[self._host].values())
+        return [given for function, given in calls if function.endswith("user") and given.get("user") == user]
+
+    def _has_other_groups(self, user: str) -> bool:
+        """Whether an operation replaces all groups of a user, or deletes the user."""
+        return any(
+            (given.get("groups") and not given.get("append")) or not given.get("present", True)
+            for given in self._list_operations_on(user)
+        )
+
     def _find_places(self, recorded: Record) -> Places:
-        stored = [item for item in self._as_stored.values() if item["kind"] not in item_states.OF_USERS]
+        stored = [item for item in self._as_stored.values() if item["kind"] not in item_states.WITHOUT_PATH]
         paths = {item["place"] for item in stored}
         for resources in recorded.all_resources() if self._claims else ():
             paths.update(resources.paths, resources.data)
@@ -170,6 +185,7 @@ class Withdrawals:
             is_doubtful = verdict in (GOES, STOPS) and self._is_doubtful(item)
             self._verdicts[key] = MAY_BE_CONDITIONAL if is_doubtful else verdict
             may_be_replaced = item["kind"] == GRANT and item["place"] in edited
+            may_be_replaced |= item["kind"] == MEMBER and self._has_other_groups(item["place"])
             if surveys[key]["command"] and self._verdicts[key] != GOES and not may_be_replaced:
                 self._against_access[key] = surveys[key]["command"]
         return surveys
@@ -208,6 +224,11 @@ class Withdrawals:
         if item["kind"] in (FILE, EDIT, LOGIN) and self._is_of_removed_role(item):
             is_in_record = item["label"] in getattr(self.before.roles.get(item["group"]), "paths", ())
             return is_in_record or self._places.has_backup(item["place"]) or not item_states.can_grant(item)
+        if item["kind"] == MEMBER:
+            return any(item["text"] in items.list_groups(given) for given in self._list_operations_on(item["place"]))
+        if item["kind"] == INSTANCE:
+            is_named_with_role = self._is_of_removed_role(item) and not item["is_own"]
+            return is_named_with_role or item["place"] in self.declarations.managed_units | self.declarations.services
         if item["kind"] == LOGIN:
             return item["place"] in self.declarations.mentioned
         if item["kind"] == CRON_JOB:  # a job that has only lost its name

@@ -28,7 +28,7 @@ SIGHUP = (
     "keep(); reloads.by_sighup('trial', conf, name='Reload', reads=[], loaded='cat $ROOT/reloads', refusal='refus')"
 )
 PLAIN = "systemd.service('trial', name='Restart', restarted=True, _if=conf.did_change)"
-HALT = "server.shell(commands='false')"
+HALT = "server.shell(commands='false')"  # stands for a kill
 PUT_BACK = "Its last working files were put back, and it runs on them. The change is still pending."
 
 
@@ -48,7 +48,7 @@ class Hosts:
         for root in (self.a, self.b):
             (root / "calls").write_text("")
         state = self.prepare(*lines, only=only)
-        failures, _ = run(state)
+        failures, _ = run(state, is_killed=HALT in lines)
         self.changed = [change.operation.rpartition(" | ")[2] for change in performed_changes(state)]
         return {failure["host"]: failure["said"] for failure in failures}
 
@@ -239,6 +239,13 @@ def test_a_service_of_plain_pyinfra_gets_its_earlier_file_back(hosts, restart, t
     assert hosts.read("etc/trial/conf") == "good" and "ActiveState=active" in hosts.read("state")
     assert hosts.converge("conf = put('good')", PLAIN) == {} and hosts.changed == []
     assert not (hosts.a / "var/lib/primetime-kept").exists()
+
+
+def test_a_file_goes_back_if_the_role_s_own_check_fails_before_the_restart(hosts):
+    check = "server.shell('false', _if=conf.did_change)"
+    failures = hosts.converge("conf = put('broken')", check, PLAIN)
+    assert "trial had not taken the change of /etc/trial/conf, so that was put back." in failures["a"]
+    assert (hosts.read("etc/trial/conf"), hosts.kept(), hosts.changed) == ("good", [], [])
 
 
 def test_a_plain_reload_gets_the_earlier_file_back(hosts):

@@ -62,11 +62,11 @@ class Hosts:
             self.arguments[line] = arguments
         if line == "unfinished":
             return True, json.dumps(self.unfinished)
-        if call or line.startswith(("write", "prepare", "reload", "systemctl")):
+        if (call and line != "put_back_untaken") or line.startswith(("write", "prepare", "reload", "systemctl")):
             self.calls.append(f"{host} {line}")
         if call and "verdict" in arguments:
             return True, "{}"
-        return self.answers.get(f"{host} {line}", (True, ""))
+        return self.answers.get(f"{host} {line}", (True, '[[], ""]' if line == "put_back_untaken" else ""))
 
     def prepare(self, *lines, only="a"):
         code = [f"if host.name in {only!r}:", *(f"    {line}" for line in (*IMPORTS, *lines))]
@@ -261,3 +261,31 @@ def test_a_service_that_was_silent_after_the_last_converge_is_reported_without_a
 
 def test_an_upload_is_no_trial(hosts):
     assert (hosts.converge("shop.try_starts(put('/conf'))"), hosts.calls) == ("", ["a write /conf"])
+
+
+@pytest.mark.parametrize(
+    ("risk", "note", "undone"),
+    [
+        ("", "shop had not taken the change of /rules, so that was put back.", ["/rules"]),
+        ("it is new", "shop has not taken the change of /rules, which stays, because it is new.", []),
+    ],
+)
+def test_after_any_failure_the_files_go_back_that_the_service_has_not_taken(hosts, risk, note, undone):
+    hosts.answers["a test it"] = False, "it is wrong"
+    hosts.answers["a put_back_untaken"] = True, json.dumps([["/rules"], risk])
+    failure = hosts.converge(CHANGE, "restart()", "rules = put('/rules')", "server.shell('test it')", "reload(rules)")
+    assert failure.splitlines() == ["it is wrong", note]
+    assert hosts.undone(hosts.a) == undone
+
+
+def test_copies_stay_if_the_service_fails_with_them_too(hosts):
+    hosts.answers["a start"] = False, f"{on_host.PUT_BACK}, but it fails with them too"
+    hosts.converge(CHANGE, "restart()")
+    assert "put_back_untaken" not in hosts.arguments
+
+
+def test_a_failed_first_start_names_the_files_that_its_role_writes_later(hosts):
+    hosts.state = "inactive"
+    hosts.answers["a systemctl restart shop"] = False, "it fails"
+    failure = hosts.converge("put('/earlier')", "restart()", "put('/conf')")
+    assert "Only after this start does the role write /conf." in failure and "move this operation below" in failure

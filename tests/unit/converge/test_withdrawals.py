@@ -6,6 +6,7 @@ import random
 import subprocess
 import textwrap
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pyinfra.api import StringCommand
@@ -402,6 +403,70 @@ def test_a_unit_stops_if_all_of_its_files_go(host):
     host.converge(*(f"write('$/{top}/systemd/system/mail.service', 'unit')" for top in ("etc", "lib")))
     host.converge()
     assert "systemctl stop mail.service" in host.calls and host.look() == {}
+
+
+def test_the_link_that_enables_a_unit_follows_its_file_to_another_folder(host):
+    host.converge("write('$/lib/systemd/system/mail.service', 'unit')")
+    link = host.folder / "etc/systemd/system/multi-user.target.wants/mail.service"
+    link.parent.mkdir(parents=True)
+    link.symlink_to(host.folder / "lib/systemd/system/mail.service")
+    host.converge("write('$/etc/systemd/system/mail.service', 'unit')")
+    assert link.readlink() == host.folder / "etc/systemd/system/mail.service"
+
+
+@pytest.mark.parametrize("earlier", [[], ["write('$/rule', 'earlier')"]])
+@pytest.mark.parametrize("is_edited", [False, True])
+def test_a_private_file_of_a_killed_converge_goes_unless_it_was_edited(host, earlier, is_edited):
+    host.converge(*earlier)
+    host.plan("write('$/rule', 'secret', mode='600')")[0].record_beginning()
+    run(host.state)
+    if is_edited:
+        (host.folder / "rule").write_text("edited")
+    assert ["was changed on the host" in reason for reason in host.converge()] == [True] * is_edited
+    assert (host.folder / "rule").exists() == is_edited
+
+
+def pretending(module, name, command):
+    """A line after which one of pyinfra's operations only runs this command."""
+    return f"{name} = operation()(wraps({module}.{name}._inner)(lambda *_, **__: (yield {command!r})))"
+
+
+WRAPS = "from functools import wraps"
+
+
+@pytest.mark.parametrize("template", ["work@.service", "other@.service"])
+def test_a_withdrawn_instance_stops_if_its_template_is_the_role_s_and_is_else_named(host, monkeypatch, template):
+    role = [WRAPS, pretending("systemd", "service", "true"), f"write('$/etc/systemd/system/{template}', 'unit')"]
+
+    def systemctl(*words):
+        host.calls.append(" ".join(words))
+        return "" if f"systemctl stop {words[-1]}" in host.calls else "active"
+
+    monkeypatch.setattr(units, "run", systemctl)
+    host.converge(*role, *(f"service(service='work@{number}', enabled=True)" for number in (1, 2)))
+    stays = host.converge(*role, "service(service='work@1.service', restarted=True)")
+    stopped = [call for call in host.calls if call.startswith(("systemctl stop", "systemctl disable"))]
+    if template == "work@.service":
+        assert (stays, stopped) == ([], ["systemctl disable work@2.service", "systemctl stop work@2.service"])
+    else:
+        assert (stays, stopped) == (["its role no longer declares it, but its template is not the role's"], [])
+
+
+@pytest.mark.parametrize("was_member", [False, True])
+def test_a_withdrawn_group_is_left_or_else_reported_with_its_command(host, monkeypatch, was_member):
+    members = host.folder / "members"
+    members.write_text("ada\n" * was_member)
+    gpasswd = host.folder / "bin/gpasswd"
+    gpasswd.write_text(f'#!/bin/sh\ntest "$*" = "--delete ada sudo" && : >{members}\n')
+    gpasswd.chmod(0o755)
+    monkeypatch.setenv("PATH", str(gpasswd.parent), prepend=":")
+    monkeypatch.setattr(
+        item_states, "_find_group", lambda name: SimpleNamespace(gr_name=name, gr_mem=members.read_text().split())
+    )
+    host.converge(WRAPS, pretending("server", "user", "echo ada >$/members"), "user(user='ada', groups=['sudo'])")
+    assert host.converge(WRAPS, pretending("server", "user", "true"), "user(user='ada')") == []
+    assert members.read_text() == "ada\n" * was_member
+    assert [command for _, _, command in host.open_access] == [["gpasswd", "--delete", "ada", "sudo"]] * was_member
 
 
 def test_the_removal_of_a_role_spares_what_another_one_spells_differently(host):
