@@ -63,9 +63,10 @@ def find_things(state: ProjectState, host: Host, claims: Sequence[Claim], places
             things.append((op_hash, _cron_job({**data.global_arguments, **arguments}, title)))
         elif full_name == "pyinfra.operations.server.user":
             things.append((op_hash, Thing(LOGIN, str(arguments["user"]), f"the login {arguments['user']}")))
-            things += [(op_hash, _membership(str(arguments["user"]), group)) for group in list_groups(arguments)]
         elif full_name in SERVICE_OPERATIONS:
             things += [(op_hash, thing) for thing in _instances_of({**data.global_arguments, **arguments})]
+        if function in ("user", "system_user") and "user" in arguments:
+            things += [(op_hash, _membership(str(arguments["user"]), group)) for group in list_groups(arguments)]
         for claim in claims:
             if claim.op_hash == op_hash:
                 things += [(op_hash, thing) for thing in _things_of(claim, places, arguments, title)]
