@@ -22,7 +22,7 @@ def render(watched: Iterable[Alert], scrape_interval_s: int) -> str:
     pending = f"ALERTS{{alertstate='pending',severity='page',alertname=~'{soon}'}}"
     has_bar = "ALERTS{alertstate='firing',severity='page',incident!=''}"
     templates = {
-        "shows to judge": _pass("cards", verdict_queries.SHOWS),
+        "shows to judge": _pass("cards", verdict_queries.shows_to_judge()),
         "unopened polls": "{{ $show := . }}"
         + _pass("unopened", f"{verdict_queries.UNOPENED} and on (show) {_THIS_SHOW}"),
         "pending pages": _pass("pending", f"{pending} unless on (incident) {has_bar}"),

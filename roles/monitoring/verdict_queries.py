@@ -1,6 +1,7 @@
 """The verdicts of primetime/core/vote_verdicts.py as PromQL, for the first page and for Grafana."""
 
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from primetime.core import vote_verdicts as verdicts
 from primetime.core.vote_verdicts import LATE, LATE_S, NO, PARTLY, UNKNOWN, YES, Cause, Comparison, Metric
@@ -13,7 +14,9 @@ _READY = "primetime_collector_ready{job='collector'}"
 UNOPENED = (
     f"max by (show, poll) (primetime_collector_unopened_poll_votes{{job='collector'}} unless on (show, poll) {_OPEN})"
 )
-SHOWS = f"group by (show) ({incidents.ON_AIR} or {_OPEN} or {UNOPENED})"
+_EXPECTED = f"group by (show) ({incidents.ON_AIR} or {_OPEN} or {UNOPENED})"
+_RECENT_S = 300  # a show keeps its verdicts for so long after its last event
+_WAITING_S = (3600, 6 * 3600, 86400, 7 * 86400)  # while events wait for HBase, the shows of such a time keep them too
 FAULTS = f"sum by (show, poll, outcome) ({verdicts.FAULTY_VOTES.selector})"  # of each open poll so far
 _STORES = {verdicts.STORED: "HBase", verdicts.COUNTED: "Redis"}
 
@@ -40,7 +43,7 @@ class Finding:
 class Queries:
     """`shows` is PromQL with the value 1 for each show to judge."""
 
-    shows: str = SHOWS
+    shows: str
     window_s: int = verdicts.WINDOW_S
 
     def findings(self, step: str) -> list[Finding]:
@@ -120,7 +123,7 @@ class Queries:
                 f"vector(1) unless on () ({_of_sink('lag_seconds', step)} or up{{job='shipper'}} == 0)",
                 says=f"no shipper writes to {_STORES[step]}",
             ),
-            Finding(UNKNOWN, _silent_services(step), says=f"{_STORES[step]} needs HOSTS, which does not answer"),
+            Finding(UNKNOWN, _silent_services(step), says=f"no answer from HOSTS, which {_STORES[step]} needs"),
         ]
 
     def _losses(self, step: str) -> list[Finding]:
@@ -209,12 +212,30 @@ class Queries:
         return f"max by (show) ({_by_series(self.shows)} * on (series) group_left() {by_series})"
 
 
+def shows_to_judge() -> str:
+    """The shows that are on air, have a poll with votes, get events, or may have some that are not stored."""
+    events = verdicts.SHOW_EVENTS.selector
+    active = [f"increase({events}[{_RECENT_S}s]) > 0"]
+    for shorter_s, span_s in pairwise((_RECENT_S, *_WAITING_S)):  # `offset` reads one sample, `increase` all of them
+        earlier = f"{events} offset {span_s}s"
+        has_grown = f"({events} != {earlier} or {events} > 0 unless {earlier})"
+        active.append(f"{has_grown} and on () {_highest_lag(verdicts.STORED)} > {shorter_s - verdicts.WINDOW_S}")
+    series = _by_series(f"group by (show) ({' or '.join(active)})")
+    return f"group by (show) ({_by_series(_EXPECTED)} or on (series) {series})"
+
+
 def lag(step: str) -> str:
-    """The highest lag of a step's sink. The spool of a silent shipper stands in for it, or else there is no result."""
-    silent = silent_shippers(step)
-    oldest = f"primetime_collector_spool_oldest_seconds{{job='collector'}} and on (node) ({silent})"
-    highest = f"max({_of_sink('lag_seconds', step)} or {oldest})"
-    return f"{highest} > {LATE_S} or {highest} unless on () ({silent})"
+    """The highest lag of a step's sink. While a shipper is silent, a low one proves nothing, and there is no result."""
+    highest = _highest_lag(step)
+    return f"{highest} > {LATE_S} or {highest} unless on () ({silent_shippers(step)})"
+
+
+def _highest_lag(step: str) -> str:
+    """A spool keeps events until HBase has them. So it shows HBase's lag if its shipper is silent, but not Redis'."""
+    reported = _of_sink("lag_seconds", step)
+    if step != verdicts.STORED:
+        return f"max({reported})"
+    return f"max({reported} or on (node) primetime_collector_spool_oldest_seconds{{job='collector'}})"
 
 
 def silent_shippers(step: str) -> str:

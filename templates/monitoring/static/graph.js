@@ -9,9 +9,16 @@ import { WorstHosts } from "./worst-hosts.js";
 
 const NAMED = 6; // Further lines are grey. The pointer names the nearest of them.
 
+/** The usual reason for an empty graph. A metric's name has an underscore, and no parenthesis follows it. */
+function lacksSamples(expression) {
+  const [metric] = expression.replace(/'[^']*'|"[^"]*"/g, "").match(/\b\w+_\w+\b(?!\s*\()/) ?? ["its metric"];
+  return `No host has reported ${metric} in this time. The page Daemons lists those that do not answer.`;
+}
+
 export class Graph {
   constructor(section, byHost) {
-    const { expr, hosts, unit, line } = section.dataset;
+    const { expr, hosts, unit, line, whyEmpty } = section.dataset;
+    this.whyEmpty = whyEmpty ?? lacksSamples(hosts);
     this.unit = unit;
     this.pattern = line;
     this.isLowBad = expr.startsWith("label_replace(min "); // page.lib's summary "lowest"
@@ -123,7 +130,7 @@ export class Graph {
   /** The legend's texts for a time. `height` is the value at the pointer, if that is over the graph. */
   #entries(at, height) {
     if (this.problem) return [{ text: this.problem, colour: "var(--bad)" }];
-    if (!this.series.lines.size) return [{ text: "Nothing was reported in this time." }];
+    if (!this.series.lines.size) return [{ text: this.whyEmpty }];
     if (!this.lines.length) return [{ text: "None in this time." }];
     const isPointing = height !== undefined;
     const entry = ({ name, labels, points, peak, lowest, colour, isDashed }) => {

@@ -68,5 +68,6 @@ export async function findRange(word, now) {
   const past = await endedBroadcasts(current);
   const named = past.find((each) => each.name === word);
   const found = word === "last-week" ? weekBefore(current[0] ?? { begins: now }, past) : named;
-  return found ? during(found, now) : latest(UNITS_S.h, now, `Prometheus has no show for "${word}": the last hour, `);
+  const missing = word === "last-week" ? "from a week ago" : `named "${word}"`;
+  return found ? during(found, now) : latest(UNITS_S.h, now, `Prometheus has no show ${missing}: the last hour, `);
 }

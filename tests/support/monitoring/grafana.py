@@ -35,7 +35,7 @@ from grafana_foundation_sdk.models.dashboard import (
 
 from primetime.core.paths import REPO
 from primetime.core.vote_verdicts import IDLE, NO, STATES, STEPS, YES
-from roles.monitoring.verdict_queries import UNOPENED, Queries
+from roles.monitoring.verdict_queries import UNOPENED, Queries, shows_to_judge
 from tests.support.monitoring.pages import Graph, Page, Row, pages
 
 FOLDER = REPO / "docs" / "grafana"
@@ -119,7 +119,7 @@ def _stat(row: Row) -> Stat:
 
 def _verdicts() -> Iterator[Stat]:
     """The word of each show for each step, then the main reasons, the silent parts and the unopened polls."""
-    queries = Queries()
+    queries = Queries(shows_to_judge())
     words = {
         str(rank): ValueMappingResult(text=state.title(), color=STATE_COLOURS.get(state, "orange"))
         for rank, state in enumerate(STATES)
@@ -157,6 +157,8 @@ def _timeseries(graph: Graph) -> Timeseries:
     for sink, colour in SINK_COLOURS.items() if "sink" in graph.expression else ():
         fixed = DynamicConfigValue("color", {"mode": "fixed", "fixedColor": colour})
         panel = panel.override_by_regexp(f"/^(into {sink}|{sink}, (total|highest host))$/", [fixed])
+    if graph.why_empty:
+        panel = panel.no_value(graph.why_empty)
     return panel.axis_label(graph.unit).with_target(query).span(WIDE).height(HIGH)
 
 

@@ -37,6 +37,7 @@ class Graph:
     expression: str
     line: str
     summary: str = ""
+    why_empty: str = ""
 
     @property
     def drawn(self) -> str:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -84,6 +85,51 @@ def test_every_page_is_drawn_and_every_link_leads_to_a_page(screen: Any, server:
         with http_client.urlopen(link, 60) as answer:
             body = answer.read().decode()
         assert "</html>" in body and STUB not in body, link
+
+
+def graphs_of(screen: Any, server: WrittenPrometheus) -> dict[str, str]:
+    """Each graph's title → "" if a line with some length is drawn, or else the text below it."""
+    read = """
+        return [...document.querySelectorAll(".graph")].map((graph) => {
+            const isDrawn = [...graph.querySelectorAll(".series")].some((line) => line.getBBox().width > 0);
+            return [graph.querySelector("a").innerText, isDrawn ? "" : graph.querySelector(".legend").innerText];
+        });
+    """
+    found = {}
+    for page in pages():
+        show(screen, server, f"{page.name}.html")
+        seen = dict(screen.execute_script(read))
+        assert list(seen) == [graph.title for graph in page.graphs]
+        found |= {f"{page.title}: {title}": below for title, below in seen.items()}
+    return found
+
+
+def test_every_graph_draws_or_says_why_it_is_empty(screen: Any, server: WrittenPrometheus) -> None:
+    empty = {title: below for title, below in graphs_of(screen, server).items() if below}
+    for title, below in empty.items():  # the evening has no metrics of these parts
+        assert title.startswith(("Store: ", "Warehouse: ", "Data path: ZooKeeper")), title
+        assert re.match(r"No host has reported (server|jvm|fs|pg|zookeeper|primetime_warehouse)_\w+ in", below), title
+
+
+def test_without_samples_every_graph_says_why_it_is_empty(screen: Any, tmp_path: Path) -> None:
+    with written_prometheus(tmp_path, "global: {scrape_interval: 5s}", *page_options(tmp_path)) as own:
+        found = graphs_of(screen, own)
+        show(screen, own, "index.html?range=last-week")
+        assert texts(screen, "#caption")[0].startswith("Prometheus has no show from a week ago")
+    assert [title for title, below in found.items() if not below.endswith(".") or "up to date" in below] == []
+    assert "needs client reports" in found["Overview: How long phones wait for an answer"]
+    assert "primetime_collector_connections " in found["Burst: Open connections"]
+
+
+def test_the_burst_has_whole_events_and_only_the_requests_of_phones(screen: Any, tmp_path: Path) -> None:
+    with written_prometheus(tmp_path, "global: {scrape_interval: 5s}", *page_options(tmp_path)) as own:
+        times = range(int(time.time()) - 300, int(time.time()) + 300, 5)
+        requests = 'primetime_collector_requests_total{{route="{}",code="{}"}}'.format
+        counters = ("primetime_collector_events_total", requests("events", 204), requests("other", 404))
+        own.write_history(times, {name: [1.273 * at for at in times] for name in counters})
+        show(screen, own, "burst.html")
+        assert texts(screen, "td.n")[1] == "76"
+        assert texts(screen, ".graph:nth-child(3) .legend span") == ["events 204: 1.27/s"]
 
 
 def test_the_title_of_a_graph_opens_its_query(screen: Any, server: WrittenPrometheus) -> None:
@@ -220,7 +266,7 @@ def test_an_earlier_show_is_drawn(screen: Any, server: WrittenPrometheus, span: 
 
 def test_an_unknown_range_is_named(screen: Any, server: WrittenPrometheus) -> None:
     show(screen, server, "index.html?range=yesterday")
-    assert 'no show for "yesterday"' in texts(screen, "#caption")[0]
+    assert 'no show named "yesterday"' in texts(screen, "#caption")[0]
 
 
 def test_an_alert_appears_without_a_reload(screen: Any, server: WrittenPrometheus, evening: Evening) -> None:

@@ -1,5 +1,6 @@
 """The first page, Grafana's file and `status` give the same verdicts for the same samples, on a real Prometheus."""
 
+import re
 import time
 from collections import defaultdict
 from contextlib import contextmanager
@@ -166,8 +167,9 @@ def test_all_three_give_the_same_verdicts(tmp_path, case):
         (invalid("format", 90) | {refusals("format", "other"): 90}, "accepted", "yes", "about"),
         (without("b", "shipper"), "stored", "unknown", "lag unknown Stored: the shipper on b does not report"),
         (without("a", "shipper") | {OLDEST: 120}, "stored", "unknown", "120 s behind Stored: the shipper on a"),
+        (without("a", "shipper") | {OLDEST: 120}, "counted", "unknown", "lag unknown Counted: the shipper on a"),
         ({series(job, "up", NEW_MEMBER): 0 for job in GROUPS[:2]}, "stored", "yes", "1 s behind"),
-        ({series("hbase_thrift", "up"): 0}, "stored", "unknown", "1 s behind Stored: HBase needs a's hbase_thrift"),
+        ({series("hbase_thrift", "up"): 0}, "stored", "unknown", "1 s behind Stored: no answer from hbase_thrift on a"),
         ({series("hbase_thrift", "up", node): node == "a" for node in "ab"}, "stored", "yes", ""),
         ({sink("lag_seconds", "redis", node): None for node in "ab"}, "counted", "unknown", "lag unknown"),
     ],
@@ -213,3 +215,52 @@ def test_an_unopened_poll_is_amber_and_gives_its_show_a_card(tmp_path):
         assert read_card(url, "talent").amber_polls == ["jury is not open: 940 votes"]
         assert read_card(url, SHOW).amber_polls == []
         assert GrafanaViewer(url, "index", "tv").read_panel("Votes of polls that nobody has opened") == {"A": [940]}
+
+
+def page_after(folder, last_event_s, changes, broadcast=""):
+    """The first page's text, and Grafana's verdicts, so long after the last event of `quiz`. Its poll closed 60 s ago."""
+    now = int(time.time())
+    times = [*range(now - 7200, now - 60, 60), *range(now - 60, now + 600, 5)]
+    values = {key: value for key, value in (host("a") | host("b") | changes).items() if value is not None}
+    curves = {key: [value] * len(times) for key, value in values.items()}
+    curves[FLOW[1]] = [min(at, now - last_event_s) for at in times]
+    curves[series("collector", "show_events_total", show="unused")] = [0] * len(times)
+    curves[POLL.replace(SHOW, "quiz")] = [1234 if at < now - 60 else None for at in times]
+    if broadcast:
+        curves[f'primetime_show_begins_timestamp_seconds{{show="{broadcast}"}}'] = [1] * len(times)
+    with written_prometheus(folder, "", *page_options(folder)) as server:
+        for part in (slice(0, 60), slice(60, None)):  # Prometheus refuses samples an hour older than its newest
+            server.write_history(times[part], {key: curve[part] for key, curve in curves.items()})
+        url = f"http://127.0.0.1:{server.port}"
+        page = requests.get(f"{url}/consoles/index.html", timeout=60).text
+        ranks = GrafanaViewer(url, "index", "tv").read_panel("Stored")["A"]
+    return " ".join(re.sub(r"<[^>]+>", " ", page).split()), [STATES[int(rank)] for rank in ranks]
+
+
+@pytest.mark.parametrize(
+    ("last_event_s", "changes", "stored"),
+    [
+        (-600, {}, "yes"),
+        (1800, {sink("lag_seconds"): 1810}, "late"),
+        (1800, without("a", "shipper") | {OLDEST: 1810}, "unknown"),
+    ],
+)
+def test_a_show_keeps_its_verdicts_while_it_gets_events_or_they_wait(tmp_path, last_event_s, changes, stored):
+    page, in_grafana = page_after(tmp_path, last_event_s, changes)
+    assert "quiz has no scheduled time" in page and f"Stored {stored.title()}" in page
+    assert "final 1234 votes were counted when it closed" in page
+    assert in_grafana == [stored]
+
+
+def test_a_show_whose_events_are_stored_loses_its_verdicts(tmp_path):
+    assert "No show is on air" in page_after(tmp_path, 1800, {})[0]
+
+
+def test_the_events_of_a_broadcast_give_its_series_no_second_card(tmp_path):
+    assert page_after(tmp_path, -600, {}, broadcast=SHOW)[0].count("Accepted Yes") == 1
+
+
+def test_several_silent_services_are_one_sentence(tmp_path):
+    with prometheus_with(tmp_path, {series("hbase_thrift", "up"): 0, series("hdfs_datanode", "up", "b"): 0}) as (url, _):
+        below = read_card(url, SHOW).steps["stored"].below
+    assert below.endswith("no answer from hbase_thrift on a and hdfs_datanode on b, which HBase needs")
