@@ -101,9 +101,6 @@ class _Cluster(FakeCluster):
     def interrupt(self):
         self.interrupted.set()
 
-    def votes(self, poll):
-        return {choice: int(count) for choice, count in self._meeting.client.hgetall(f"tally:{SHOW}:{poll}").items()}
-
     def kill(self, node):
         self.accepting = False
 

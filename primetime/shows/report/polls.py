@@ -23,7 +23,7 @@ def settle(
     period: Period,
     count: Callable[[Poll], dict[str, int]] | None = None,
 ) -> list[Result]:
-    """Replace Redis' tallies where times decide: a poll's own, or else those of a requested period."""
+    """Replace Redis' tallies if they have a gap, or where times decide: a poll's own, or those of a requested period."""
     results = {result.poll: result for result in live}
     recorded = {poll.name: poll for poll in parse_polls(stores.records).values()}
     for name in {*results, *recorded}:
@@ -34,11 +34,12 @@ def settle(
         opened, closed = (Mark(at_ms, spec) if at_ms else None for at_ms in period)
         poll = recorded.get(name) or Poll(stores.show, name, spec, opened, closed)
         if poll.result:
-            result = replace(result, votes=poll.result.tally.votes, basis="final")
-        elif (poll.opened or poll.closed) and HBASE not in stores.failures:
+            result = replace(result, votes=poll.result.tally.votes, basis="final", gap="")
+        elif (poll.opened or poll.closed or result.gap) and HBASE not in stores.failures:
             with stores.recording_failure(HBASE):
                 votes = count(poll) if count else votes_in_window(stores.hbase, poll)
-                result = replace(result, votes=votes, basis="provisional" if name in recorded else "period")
+                unrecorded = "period" if any(period) else "stored"
+                result = replace(result, votes=votes, basis="provisional" if name in recorded else unrecorded, gap="")
         results[name] = replace(result, basis="rehearsal") if poll.is_rehearsal else result
     return [results[name] for name in sorted(results)]
 

@@ -1,6 +1,7 @@
 """The actions of the live page's buttons."""
 
 import time
+from collections.abc import Callable
 
 from primetime.core.errors import NotAsDeclared
 from primetime.core.texts import ENGLISH
@@ -26,12 +27,13 @@ def burst(act: ActionContext) -> str:
 def vote(act: ActionContext) -> str:
     """Each run uses a new poll, since repeated votes of the same phones would not change an old one."""
     poll = f"vote-{time.strftime('%H%M%S')}"
+    act.cluster.begin_poll(poll)
     certificate = act.rehearse(VOTES, VOTE_S, 1, Ballot(poll))
     sent = act.text("votes_sent", count=VOTES, seconds=VOTE_S)
     line = require_passed(certificate, f"{sent} {summary(certificate, act.texts)}")
     if not act.cluster.nodes("redis"):
         return line
-    wait_for_tally(act, poll, certificate["acked"])
+    wait_for_tally(act, lambda: sum(act.cluster.votes(poll).values()), certificate["acked"])
     tally = act.cluster.votes(poll)
     if sum(tally.values()) > certificate["acked"]:
         raise NotAsDeclared(f"{line} {act.text('too_many_votes', count=sum(tally.values()))}")
@@ -42,11 +44,8 @@ def vote(act: ActionContext) -> str:
     return f"{voted} {act.text('missing', count=certificate['missing'])}"
 
 
-def wait_for_tally(act: ActionContext, poll: str, votes: int) -> None:
-    def is_counted() -> bool:
-        return sum(act.cluster.votes(poll).values()) >= votes
-
-    act.wait(is_counted, act.text("wait_tally"), COUNTED_S * max(1, votes / COUNTED_VOTES))
+def wait_for_tally(act: ActionContext, counted: Callable[[], int], votes: int) -> None:
+    act.wait(lambda: counted() >= votes, act.text("wait_tally"), COUNTED_S * max(1, votes / COUNTED_VOTES))
 
 
 def kill_collector(act: ActionContext) -> str:

@@ -6,7 +6,7 @@ kill -9, the next live page repairs it.
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
@@ -268,7 +268,7 @@ class Director:
                 return
             if self._seen_round:
                 self._screen = machine.screen_after_change(self.state(poll), self._screen)
-            elif not poll.result and room.on_screen(poll)["total"]:  # from before this page
+            elif not poll.result and _may_have_votes(room.on_screen(poll)):  # from before this page
                 self.coverage.note_event()
             if poll.result and not poll.result.reservations:
                 self.coverage.note_comparison(poll.window.opened_ms, poll.result.at_ms)
@@ -357,6 +357,10 @@ class Director:
     def _set(self, moment: Action, state: str, line: str, since_ms: int) -> None:
         began_ms = since_ms if state == "running" else self._states[moment.id].began_ms
         self._states[moment.id] = ActionState(moment.id, moment.key, moment.name, state, line, since_ms, began_ms)
+
+
+def _may_have_votes(on_screen: Mapping[str, Any]) -> bool:
+    return bool(on_screen["total"] or on_screen["has_gap"])
 
 
 def _ready(moment: Action) -> ActionState:

@@ -49,8 +49,9 @@ class _PollActions:
 
     def open(self, act: ActionContext) -> str:
         step = self._take_step(act)
+        room = self._room.on_screen()
         if step is Step.KEEP:
-            return act.text("still_open", count=self._room.on_screen()["total"])
+            return act.texts("poll.open") if room["has_gap"] else act.text("still_open", count=room["total"])
         return act.text("opened")
 
     def reset(self, act: ActionContext) -> str:
@@ -153,8 +154,7 @@ class _PollActions:
         line = require_passed(certificate, f"{act.text('have_voted', phones=phones)} {summary(certificate, act.texts)}")
         if act.cluster.nodes("redis"):
             votes = earlier_votes + certificate["acked"]
-            actions.wait_for_tally(act, poll.name, votes)
-            act.wait(lambda: self._room.on_screen()["total"] >= votes, act.text("wait_tally"))
+            actions.wait_for_tally(act, lambda: self._room.on_screen()["total"], votes)
         return line
 
     def _next_ranking(self, poll: Poll) -> tuple[str, ...]:

@@ -28,7 +28,7 @@ PUBLIC = _fields(
     ),
     nodes=_fields("name kind groups state", "verified"),
     queues=_fields("node sink waiting oldest_s rate silent", "failing"),
-    poll=_fields("name choices show unverified"),
+    poll=_fields("name choices show unverified has_gap"),
     moments=_fields("id key name state since_ms began_ms hidden is_on_poll_screen", "line"),
     audience=_fields("show viewers parts", "trouble"),
     clients=_fields(
@@ -38,7 +38,7 @@ PUBLIC = _fields(
         marks=_fields("from_s to_s kind", "text"),
     ),
     room=_fields(
-        "show poll question state rehearsal opened_ms votes total takes_votes is_demo is_complete",
+        "show poll question state rehearsal opened_ms votes total takes_votes is_demo is_complete has_gap",
         choices=_fields("choice label"),
     ),
     last_burst=_fields("sent opened_ms accepted seconds stored repeats"),

@@ -1,9 +1,8 @@
 """The poll in which the room votes: the one that was opened or closed last, or else the first."""
 
 import threading
-import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Mapping
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from enum import Enum
 from functools import partial
@@ -26,6 +25,7 @@ from primetime.shows.polls.vote_results import ROOM, room_spec
 from primetime.shows.stage.cue_script import now_ms
 from primetime.topology import Topology
 from primetime.topology.abilities import Ability
+from primetime.workflows.control.store_reader import StoreReader
 
 REDIS_S = 0.25
 HBASE_S = 2.0
@@ -65,15 +65,15 @@ class Room:
         self._voting_states = ("open", "closing") if needs_opening else ("unopened", "open", "closing")
         self._from_redis: Records = {}
         self._from_hbase: Records = {}
-        self._votes: dict[tuple[str, int], dict[str, int]] = {}  # (poll, round) → choice → votes
+        self._live: dict[tuple[str, int], basis.Reading] = {}  # by poll and round
         self._written: dict[str, Poll] = {}  # by this page, until a reading has it too
         self._client = client
         self._began_ms = now_ms()
         self._voters: dict[_Round, frozenset[Voters]] = {}
         self._scanned: set[_Round] = set()
         self._counted: set[_Round] = set()
-        self._redis = _Reader(partial(self._read_redis, client), REDIS_S) if client else None
-        self._hbase = _Reader(partial(self._read_hbase, hbase), HBASE_S) if hbase else None
+        self._redis = StoreReader(partial(self._read_redis, client), REDIS_S) if client else None
+        self._hbase = StoreReader(partial(self._read_hbase, hbase), HBASE_S) if hbase else None
         self._readers = [reader for reader in (self._hbase, self._redis) if reader]
 
     @property
@@ -105,7 +105,7 @@ class Room:
                 stack.enter_context(reader.restarting())
             self._from_redis = {}
             self._from_hbase = {}
-            self._votes = {}
+            self._live = {}
             self._written = {}
         self.refresh()
 
@@ -162,7 +162,8 @@ class Room:
         """The current poll, as collectors serve it. It stays readable while they are down."""
         poll = poll or self.current()
         poll = replace(poll, spec=replace(poll.spec, preview=True))  # the room reads the question before the opening
-        answer = poll.answer(now_ms(), self._votes.get((poll.name, poll.round)), has_token=has_token)
+        live = self._live.get((poll.name, poll.round))
+        answer = poll.answer(now_ms(), live.votes if live and not live.gap else None, has_token=has_token)
         takes_votes = answer["state"] in self._voting_states
         hidden = {"votes": None} if answer["state"] == "unopened" and not takes_votes else {}  # the opening voids them
         return {**answer, **hidden, "takes_votes": takes_votes, "takes_invented_votes": self.takes_invented_votes()}
@@ -170,14 +171,17 @@ class Room:
     def on_screen(self, poll: Poll | None = None) -> dict[str, Any]:
         """The current poll with its `total`. Voters see the screen, so counts that are not live wait for the closing.
 
-        A list of choices shows its counts, as in version 0.3.0.
+        A list of choices shows its counts, as in version 0.3.0. With `has_gap`, the total is unknown.
         """
         poll = poll or self.current()
         answer = self.answer(poll, has_token=True)
         spec = poll.spec
         is_shown = spec.is_plain or spec.counts == LIVE or answer["state"] in ("closed", "final")
         votes = answer["votes"]
+        live = self._live.get((poll.name, poll.round))
+        has_gap = bool(live and live.gap) and votes is None and (answer["takes_votes"] or bool(poll.marks))
         return answer | {
+            "has_gap": has_gap,
             "total": sum(votes.values()) if votes else 0,
             "votes": votes if is_shown else None,
             "is_demo": self.is_demo,
@@ -195,8 +199,7 @@ class Room:
         self._from_redis = in_redis.read(client, self.show)
         self._drop_written()
         poll = self.current()
-        reading = basis.read(client, [poll]).polls[poll.show, poll.name]
-        self._votes = {} if reading.gap else {(poll.name, poll.round): reading.votes}
+        self._live = {(poll.name, poll.round): basis.read(client, [poll]).polls[poll.show, poll.name]}
 
     def _read_hbase(self, hbase: Hbase) -> None:
         self._from_hbase = in_hbase.read(hbase, self.show)
@@ -239,48 +242,3 @@ def _is_demo(topology: Topology) -> bool:
     except PrimetimeError:
         return False
     return bool(record and record.is_demo)
-
-
-class _Reader:
-    """Reads one store, with one request at a time."""
-
-    def __init__(self, read: Callable[[], None], every_s: float) -> None:
-        self._read = read
-        self._every_s = every_s
-        self._due = threading.Lock()
-        self._reading = threading.Lock()
-        self.has_read = False
-        self.has_failed = False  # at the last attempt
-
-    @property
-    def answers(self) -> bool:
-        return self.has_read and not self.has_failed
-
-    def start_if_due(self) -> None:
-        if self._due.acquire(blocking=False):
-            threading.Thread(target=self._run, daemon=True).start()
-
-    def read(self) -> None:
-        with self._reading:
-            try:
-                self._read()
-            except PrimetimeError, redis.RedisError:  # the map shows a store that is down
-                self.has_failed = True
-            else:
-                self.has_read = True
-                self.has_failed = False
-
-    @contextmanager
-    def restarting(self) -> Iterator[None]:
-        """Forget earlier attempts. None is under way during the block."""
-        with self._reading:
-            self.has_read = False
-            self.has_failed = False
-            yield
-
-    def _run(self) -> None:
-        try:
-            self.read()
-            time.sleep(self._every_s)
-        finally:
-            self._due.release()

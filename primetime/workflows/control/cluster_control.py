@@ -6,7 +6,7 @@ import functools
 import http.client
 import time
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -17,6 +17,8 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.event import DRILL_SHOW
 from primetime.core.plurals import plural
 from primetime.core.waiting import stretch
+from primetime.data.storage.counts import basis
+from primetime.data.storage.polls.records import Poll
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.cluster_identity import ClusterIdentity
@@ -27,6 +29,8 @@ from primetime.providers.base import provider_for
 from primetime.providers.local import expiry, extra_collector
 from primetime.providers.local.spool_disk import SpoolDisk, image_of
 from primetime.rolespec.settings import value
+from primetime.shows.polls import live_counts
+from primetime.shows.polls.vote_results import LETTERS
 from primetime.shows.rehearsal.record import runs
 from primetime.topology import Topology, load, read_file
 from primetime.topology.secrets.quoting import HostMask
@@ -79,7 +83,6 @@ class ClusterControl:
         self.cannot_break = obstacles.faults
         self.no_small_disk = obstacles.full_disk
         self.no_hosts = obstacles.converge
-        self._show = rehearsal_show(inventory.topology)  # of the last burst
         self.identity = ClusterIdentity.of(inventory.topology)
         self._commands = OwnCommands(self.identity)
 
@@ -98,9 +101,7 @@ class ClusterControl:
         if ballot:
             arguments += [f"--poll={ballot.poll}", f"--show={ballot.show}"]
             arguments += [f"--choice={choice}" for choice in ballot.choices]
-        certificate = self._command(arguments, say)
-        self._show = certificate.get("show", self._show)
-        return certificate
+        return self._command(arguments, say)
 
     def repeats(self, certificate: dict[str, Any]) -> int:
         """The number of a rehearsal's events that arrived again."""
@@ -114,13 +115,21 @@ class ClusterControl:
         rehearse.record_faults(runs(self.inventory.topology) / run, faults)
 
     def votes(self, poll: str) -> dict[str, int]:
-        """The count of a poll in Redis: choice → users. Empty if Redis does not respond."""
+        """The live counts of a poll from `begin_poll`: choice → users. Empty during a gap, or without Redis' answer."""
         client = client_of(self.inventory, RESPONSE_TIMEOUT_S)
-        try:
-            tally = client.hgetall(f"tally:{self._show}:{poll}") if client else {}
-        except redis.RedisError:
-            return {}
-        return {str(choice): int(users) for choice, users in tally.items()}
+        with suppress(PrimetimeError, redis.RedisError):
+            if client:
+                return live_counts.read(client, self._own_poll(poll))
+        return {}
+
+    def begin_poll(self, poll: str) -> None:
+        """Begin the live counts of a new poll of primetime's own. No shipper would repair a gap from before it."""
+        if client := client_of(self.inventory, RESPONSE_TIMEOUT_S):
+            with suppress(redis.RedisError):  # the votes are sent anyway
+                basis.begin(client, self._own_poll(poll), time.time_ns() // 1_000_000)
+
+    def _own_poll(self, name: str) -> Poll:
+        return Poll(rehearsal_show(self.inventory.topology), name, LETTERS)
 
     def verify(self, say: Callable[[str], None]) -> dict[str, Any]:
         """The result of `verify --json`."""

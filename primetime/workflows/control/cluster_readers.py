@@ -11,8 +11,9 @@ import select
 import subprocess
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 import redis
@@ -20,16 +21,22 @@ import redis
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.waiting import deadline, stretch
+from primetime.data.storage.hbase import Hbase
+from primetime.data.storage.polls import in_hbase, in_redis, records
+from primetime.data.storage.polls.records import Records
+from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.model import Inventory
 from primetime.providers.base import provider_for
-from primetime.shows.polls.vote_results import poll_of, public_choices
+from primetime.shows.polls.vote_results import Result, read_results, voted_polls
 from primetime.topology.shows import series
 from primetime.workflows.control import node_details
 from primetime.workflows.control.snapshot import CUT, DOWN, UP, Node, Poll, Queue
+from primetime.workflows.control.store_reader import StoreReader
 
 TIMEOUT_S = 2.0
 POLLS_EVERY_S = 1.0  # interval of searches for new polls, which read a few thousand keys
+RECORDS_EVERY_S = 2.0  # between readings of the polls' times in HBase
 
 # place on the map → inventory groups
 MAP_AREAS = {
@@ -74,9 +81,15 @@ class Counts:
         self._topology = inventory.topology
         self._shows: list[str] = []
         self._declared = inventory.topology.polls
-        self._keys: dict[str, tuple[str, ...]] = {}  # key of a poll → its choices
+        self._voted: list[records.Poll] = []
         self._polls = PollSelector()
         self._scanned_s = -POLLS_EVERY_S
+        self._scanned_version = ""
+        self._from_hbase: Records = {}
+        self._hbase_reader = None
+        if inventory.topology.in_group("hbase_thrift"):
+            hbase = hbase_of(inventory, TIMEOUT_S, keep_silent=True)
+            self._hbase_reader = StoreReader(partial(self._read_hbase, hbase), RECORDS_EVERY_S)
 
     def read(self) -> CountReading:
         if self._client is None:
@@ -87,32 +100,36 @@ class Counts:
             raise SourceUnavailable(f"Redis is unavailable: {error}") from error
 
     def _read(self, client: redis.Redis) -> CountReading:
-        if time.monotonic() > self._scanned_s + POLLS_EVERY_S:
-            current = series.current_shows(self._topology, datetime.now(UTC))
-            self._shows = list(dict.fromkeys([*self._shows, *current]))  # none leaves, or the total would fall
-            scanned = map(str, client.scan_iter("tally:*:*", count=1000))
-            known = {key: self._choices(key) for key in sorted(scanned)}
-            self._keys = {key: choices for key, choices in known.items() if choices}
+        version = in_redis.version(client)
+        if time.monotonic() > self._scanned_s + POLLS_EVERY_S or version != self._scanned_version:
+            self._scan(client)
             self._scanned_s = time.monotonic()
-        pipe = client.pipeline(transaction=False)
-        for show in self._shows:
-            pipe.get(f"total:{show}")
-        for key, choices in self._keys.items():
-            pipe.hmget(key, choices)
-        answers = pipe.execute()
-        show_totals = answers[: len(self._shows)]
-        poll_counts = answers[len(self._shows) :]
-        tallies = []
-        for (key, choices), counts in zip(self._keys.items(), poll_counts, strict=True):
-            tally = {choice: users for choice, users in zip(choices, counts, strict=True) if users}
-            tallies.append((key, tally))
-        total = sum(int(answer or 0) for answer in show_totals)
-        return CountReading(total, self._polls.select(tallies))
+            self._scanned_version = version
+        totals = [client.get(f"total:{show}") for show in self._shows]
+        found = read_results(client, self._voted)
+        polls = [_for_page(show, result) for (show, _), result in found.items()]
+        return CountReading(sum(int(total or 0) for total in totals), self._polls.select(polls))
 
-    def _choices(self, tally: str) -> tuple[str, ...]:
-        """The choices to show of a poll; empty for an undeclared one."""
-        show, poll, _ = poll_of(tally)
-        return public_choices(self._declared, poll) if show in self._shows else ()
+    def _scan(self, client: redis.Redis) -> None:
+        current = series.current_shows(self._topology, datetime.now(UTC))
+        self._shows = list(dict.fromkeys([*self._shows, *current]))  # none leaves, or the total would fall
+        voted = []
+        for show in self._shows:
+            voted += voted_polls(client, show, self._declared, self._from_hbase)
+        self._voted = voted
+        if self._hbase_reader:
+            self._hbase_reader.start_if_due()
+
+    def _read_hbase(self, hbase: Hbase) -> None:
+        found: Records = {}
+        for show in {poll.show for poll in self._voted}:
+            found |= in_hbase.read(hbase, show)
+        self._from_hbase = found
+
+
+def _for_page(show: str, result: Result) -> Poll:
+    choices = tuple(sorted(result.votes.items()))
+    return Poll(result.poll, choices, show, sum(result.unverified.values()), has_gap=bool(result.gap))
 
 
 class PollSelector:
@@ -128,9 +145,9 @@ class PollSelector:
         self._shown: tuple[str, str] | None = None
         self._unchanged_readings = 0
 
-    def select(self, tallies: Iterable[tuple[str, Mapping[str, str]]]) -> Poll | None:
-        """Select from all `tally:<show>:<poll>` (choice → users). Returns None without votes."""
-        now = _polls(tallies)
+    def select(self, polls: Iterable[Poll]) -> Poll | None:
+        """Returns None without polls."""
+        now = {(poll.show, poll.name): poll for poll in polls}
         before = now if self._before is None else self._before
         moved = {key: poll for key, poll in now.items() if poll != before.get(key)}
         new = {key: poll for key, poll in moved.items() if key not in before}
@@ -142,20 +159,6 @@ class PollSelector:
             self._unchanged_readings = 0
         self._before = now
         return now[self._shown] if self._shown else None
-
-
-def _polls(tallies: Iterable[tuple[str, Mapping[str, str]]]) -> dict[tuple[str, str], Poll]:
-    """Polls with votes, by show and name. Votes with and without a valid token have separate keys."""
-    polls: dict[tuple[str, str], Poll] = {}
-    for key, users in tallies:
-        if not users:
-            continue
-        show, name, verified = poll_of(key)
-        choices = tuple(sorted((choice, int(count)) for choice, count in users.items()))
-        poll = polls.get((show, name), Poll(name, (), show))
-        apart = {"choices": choices} if verified else {"unverified": sum(count for _, count in choices)}
-        polls[show, name] = replace(poll, **apart)
-    return polls
 
 
 def _busiest(polls: Mapping[tuple[str, str], Poll]) -> tuple[str, str] | None:

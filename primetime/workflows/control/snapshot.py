@@ -112,12 +112,16 @@ class LastBurst:
 
 @dataclass(frozen=True)
 class Poll:
-    """Votes of a poll by choice, one per user. `unverified` counts users without a valid token."""
+    """Votes of a poll by choice, one per user. `unverified` counts users without a valid token.
+
+    With `has_gap`, Redis' counts are wrong, and it has none.
+    """
 
     name: str
     choices: tuple[tuple[str, int], ...]
     show: str = ""
     unverified: int = 0
+    has_gap: bool = False
 
 
 @dataclass(frozen=True)

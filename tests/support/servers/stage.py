@@ -148,6 +148,9 @@ class FakeCluster:
     def record_faults(self, run, faults):
         self.faults[run] = faults
 
+    def begin_poll(self, poll: str) -> None:
+        """Do nothing: the test sets the counts."""
+
     def votes(self, poll: str) -> dict[str, int]:
         return self.counted if poll == self.poll else {}
 

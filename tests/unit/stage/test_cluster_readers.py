@@ -48,8 +48,8 @@ def test_errors_of_a_sink_and_a_silent_shipper_are_shown() -> None:
 
 
 def test_the_poll_is_the_one_with_the_most_votes() -> None:
-    tallies = [("tally:quiz:old", {"x": "3"}), ("tally:quiz:q1:a", {"b": "2", "a": "9"}), ("tally:quiz:q2", {})]
-    assert PollSelector().select(tallies) == Poll("q1:a", (("a", 9), ("b", 2)), "quiz")
+    polls = [Poll("old", (("x", 3),), "quiz"), Poll("q1", (("a", 9), ("b", 2)), "quiz")]
+    assert PollSelector().select(polls) == polls[1]
     assert PollSelector().select([]) is None
 
 
@@ -57,9 +57,8 @@ def test_a_poll_is_shown_from_its_first_vote_until_it_has_stood_still_and_anothe
     polls = PollSelector()
 
     def shown(q1: int, room: int) -> Poll | None:
-        return polls.select(
-            [("tally:quiz:q1", {"a": str(q1)}), *([("tally:quiz:room", {"b": str(room)})] if room else [])]
-        )
+        both = [Poll("q1", (("a", q1),), "quiz"), Poll("room", (("b", room),), "quiz")]
+        return polls.select(both if room else both[:1])
 
     assert shown(q1=900, room=0) == Poll("q1", (("a", 900),), "quiz")
     assert shown(q1=900, room=1) == Poll("room", (("b", 1),), "quiz")
@@ -67,7 +66,7 @@ def test_a_poll_is_shown_from_its_first_vote_until_it_has_stood_still_and_anothe
     assert shown(q1=950, room=2) == Poll("room", (("b", 2),), "quiz")
     assert {shown(q1=950 + look, room=2) for look in range(PollSelector.HELD)} == {Poll("room", (("b", 2),), "quiz")}
     assert shown(q1=999, room=2) == Poll("q1", (("a", 999),), "quiz")
-    assert polls.select([("tally:quiz:room", {"b": "2"})]) == Poll("room", (("b", 2),), "quiz")
+    assert polls.select([Poll("room", (("b", 2),), "quiz")]) == Poll("room", (("b", 2),), "quiz")
 
 
 def test_every_host_of_the_demo_has_a_place_on_the_map() -> None:

@@ -140,6 +140,7 @@ def check_live_page_and_report(server: RedisServer, spool: Path, count: int) -> 
             pass
         patch.setattr(cluster_readers, "client_of", lambda *_: client)
         inventory: Any = SimpleNamespace(topology=SimpleNamespace(shows=[SHOW], timed=(), polls=POLLS))
+        inventory.topology.in_group = lambda group: []
         counted = cluster_readers.Counts(inventory).read()
         polls = results(client, SHOW, POLLS)
     assert counted.total == count

@@ -261,6 +261,9 @@ def test_the_events_of_a_broadcast_give_its_series_no_second_card(tmp_path):
 
 
 def test_several_silent_services_are_one_sentence(tmp_path):
-    with prometheus_with(tmp_path, {series("hbase_thrift", "up"): 0, series("hdfs_datanode", "up", "b"): 0}) as (url, _):
+    with prometheus_with(tmp_path, {series("hbase_thrift", "up"): 0, series("hdfs_datanode", "up", "b"): 0}) as (
+        url,
+        _,
+    ):
         below = read_card(url, SHOW).steps["stored"].below
     assert below.endswith("no answer from hbase_thrift on a and hdfs_datanode on b, which HBase needs")

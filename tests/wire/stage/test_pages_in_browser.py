@@ -19,6 +19,7 @@ from selenium.webdriver.common.by import By
 from primetime.core.paths import REPO
 from primetime.core.poll_spec import PollSpec
 from primetime.core.shows.brand import Brand, Colours
+from primetime.data.storage.counts.basis import Reading
 from primetime.data.storage.polls import in_hbase
 from primetime.data.storage.polls.records import Poll
 from primetime.shows.polls.exports import notary
@@ -266,7 +267,7 @@ def test_a_customer_s_poll_is_whole_from_the_code_to_the_notary(browser, reading
 def test_a_demo_s_vote_fits_the_main_screen(browser, readings, name, language, has_curve, tmp_path):
     spec, brand, hbase = replace(POLLS[name], counts="live"), brand_of(language, tmp_path), ReadHbase()
     room = Room(SHOW, {"final": spec}, hbase=hbase, needs_opening=True, is_demo=True)
-    room._votes = {("final", 1): {"a": 352_000, "b": 410_000, "c": 240_000}}
+    room._live = {("final", 1): Reading({"a": 352_000, "b": 410_000, "c": 240_000})}
     Operator(None, hbase, spec).open(RECEIVED_MS)
     wait_for(room.takes_invented_votes, "the opening")
     readings.counted = "accepted"

@@ -16,7 +16,7 @@ import orjson
 from primetime.core.shows.count_gaps import LOSS, RESTORE, SERVER, TIMES
 from primetime.data.storage.counts.keys import RECONCILING, UPSETS, basis_key, poll_keys, vote_keys
 from primetime.data.storage.counts.scripts import script_text
-from primetime.data.storage.polls.records import CLOSED, Mark, Poll, Window
+from primetime.data.storage.polls.records import CLOSED, OPENED, Mark, Poll, Window
 
 if TYPE_CHECKING:
     import redis
@@ -26,7 +26,7 @@ RESTORING_S = 30  # a restore counts as running for so long after its last sign 
 
 @dataclass(frozen=True)
 class Reading:
-    """A poll's live counts by choice. They are wrong if there is a `gap`, a label of core/shows/count_gaps.py."""
+    """A poll's live counts by choice. It has none during a `gap`, which is a label of core/shows/count_gaps.py."""
 
     votes: dict[str, int]
     gap: str = ""
@@ -56,7 +56,10 @@ def times_of_poll(poll: Poll) -> dict[str, str]:
 
 
 def read(client: redis.Redis, polls: Sequence[Poll], *, verified: bool = True) -> Readings:
-    """Read the latest rounds of polls, all at one instant. Raises Redis' errors."""
+    """Read the latest rounds of polls, all at one instant. Raises Redis' errors.
+
+    All live counts that anybody sees come from here, so wrong ones never leave this function.
+    """
     wanted = [
         (basis_key(poll.show, poll.name), vote_keys(poll.show, poll.name, verified)[1], list(poll.spec.choices))
         for poll in polls
@@ -68,8 +71,14 @@ def read(client: redis.Redis, polls: Sequence[Poll], *, verified: bool = True) -
     for poll, (basis, counts) in zip(polls, answer["polls"], strict=True):
         votes = {choice: int(count or 0) for choice, count in zip(poll.spec.choices, counts, strict=True)}
         gap = RESTORE if is_restoring else _find_gap(basis, times_of_poll(poll) | present)
-        readings[poll.show, poll.name] = Reading(votes, gap, int(basis.get("last_ms", 0)))
+        readings[poll.show, poll.name] = Reading({} if gap else votes, gap, int(basis.get("last_ms", 0)))
     return Readings(readings, answer["version"], present, is_restoring)
+
+
+def counted_polls(client: redis.Redis, show: str) -> set[str]:
+    """The names of a show's polls that have tallies, or a basis: a repair deletes the tallies first."""
+    keys = map(str, client.scan_iter(f"tally:{show}[:/]*", count=1000))
+    return {key.split(":", 2)[2] for key in keys if key.count(":") >= 2}
 
 
 def _find_gap(basis: Mapping[str, str], wanted: Mapping[str, str]) -> str:
@@ -98,6 +107,11 @@ def queue_order(transaction: Any, poll: Poll, kind: str, mark: Mark) -> None:
         **poll_keys(poll.show, poll.name),
     }
     transaction.eval(script_text("basis.lua"), 0, orjson.dumps(request))
+
+
+def begin(client: redis.Redis, poll: Poll, now_ms: int) -> None:
+    """Free a new poll that nobody opens from the gaps of the past, as an opening would."""
+    queue_order(client, poll, OPENED, Mark(now_ms, poll.spec))
 
 
 def note_restore(client: redis.Redis, state: str, *, is_running: bool) -> None:

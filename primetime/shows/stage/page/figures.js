@@ -17,6 +17,7 @@ export function showFigures(now) {
   document.body.classList.toggle("tally", isVote)
   document.body.classList.toggle("million", Math.max(now.goal, now.room?.total ?? 0) >= MILLION)
   const figure = isVote ? voteHeadline(now, burst) : rateHeadline(now)
+  isUnknown = isVote && Boolean(now.room.has_gap)
   moveNumber(figure, !isVote)
   drawGoal(now, figure, isVote)
   drawBurst(now, burst)
@@ -41,7 +42,7 @@ const tenths = (seconds) => Math.round(10 * seconds) / 10
 // Both headlines write the caption of the large number, and return that number.
 function voteHeadline({ room }, burst) {
   const { total } = room
-  text("hero-1", t("live.votes_counted", { count: total }))
+  text("hero-1", room.has_gap ? t("live.count_gap") : t("live.votes_counted", { count: total }))
   if (burst?.accepted && total >= burst.accepted) {
     const key = total === burst.accepted ? "live.burst_whole" : "live.burst_part"
     text("hero-2", t(key, { count: burst.accepted, seconds: tenths(burst.seconds) }))
@@ -70,6 +71,7 @@ function rateHeadline(now) {
 
 // A rate moves to its next value within one tick. A count jumps, so that it always equals the poll's.
 let shown = 0
+let isUnknown = false
 let goingFrom = 0
 let goingTo = 0
 let goingSince = 0
@@ -84,7 +86,7 @@ function moveNumber(value, isSmooth) {
 function step(nowMs) {
   const part = Math.min(1, Math.max(0, (nowMs - goingSince) / STEP_TO_MS))
   shown = Math.round(goingFrom + (goingTo - goingFrom) * part)
-  text("last", number.format(shown))
+  text("last", isUnknown ? "?" : number.format(shown))
   if (shown !== goingTo) requestAnimationFrame(step)
 }
 

@@ -37,15 +37,16 @@ function reachOf(now) {
 }
 
 // A view has a title, a state, and rows of [label, votes]. Secret votes are null, and only their total is known.
-function roomView({ poll, question, choices, votes, total, state, takes_votes, is_complete, rehearsal }, now) {
+// With `has_gap`, the live counts are wrong, so the total is unknown too.
+function roomView({ poll, question, choices, votes, total, state, takes_votes, is_complete, rehearsal, has_gap }, now) {
   const title = (rehearsal ? `${t("poll.rehearsal")} · ` : "") + (question || pollName({ name: poll }, now))
-  return { title, state: state === "unopened" && takes_votes === false ? "soon" : state, total, is_complete, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
+  return { title, state: state === "unopened" && takes_votes === false ? "soon" : state, total, is_complete, has_gap, rows: choices.map(({ choice, label }) => [label, votes && (votes[choice] ?? 0)]) }
 }
 
 function liveView(poll, now, isOpen = false) {
   const spec = now.polls?.[poll.name], votes = new Map(poll.choices)
-  const rows = spec ? spec.choices.map(([choice, label]) => [label, votes.get(choice) ?? 0]) : poll.choices
-  return { title: pollName(poll, now, spec?.question), state: isOpen ? "open" : "unopened", rows, unverified: poll.unverified }
+  const rows = spec ? spec.choices.map(([choice, label]) => [label, poll.has_gap ? null : (votes.get(choice) ?? 0)]) : poll.choices
+  return { title: pollName(poll, now, spec?.question), state: isOpen ? "open" : "unopened", rows, unverified: poll.unverified, has_gap: poll.has_gap }
 }
 
 // The title of a poll, with the show if it is not the page's.
@@ -56,9 +57,10 @@ function pollName({ name, show }, now, question) {
 }
 
 const totalOf = (rows) => rows.reduce((sum, [, votes]) => sum + votes, 0)
+const totalText = ({ has_gap, total, rows }) => (has_gap ? t("live.count_gap") : t("live.votes", { count: total ?? totalOf(rows) }))
 
 function drawPanel(view) {
-  const notes = view ? [t("live.votes", { count: view.total ?? totalOf(view.rows) })] : []
+  const notes = view ? [totalText(view)] : []
   if (view?.unverified) notes.push(t("live.unverified", { count: view.unverified }))
   const state = view && view.state !== "unopened" ? ` · ${t(`poll.${view.state}`)}` : ""
   const title = view?.title ?? t("live.no_votes"), note = view ? ` ${notes.join(", ")}${state}` : ""
@@ -66,10 +68,11 @@ function drawPanel(view) {
   drawRows(byId("choices"), largest(view?.rows ?? []), view?.rows ?? [], view?.reach)
 }
 
-function drawScreen({ title, state, rows, reach, is_complete, total = totalOf(rows) }, now) {
+function drawScreen(view, now) {
+  const { title, state, rows, reach, is_complete } = view
   const most = Math.max(...rows.map(([, votes]) => votes)), isFinal = state === "final"
   const isTie = most > 0 && rows.filter(([, votes]) => votes === most).length > 1
-  const notes = [t(`poll.${state}`), state !== "soon" && t("live.votes", { count: total }), isFinal ? isTie && t("poll.tie") : most > 0 && t("poll.provisional")]
+  const notes = [t(`poll.${state}`), state !== "soon" && totalText(view), isFinal ? isTie && t("poll.tie") : most > 0 && t("poll.provisional")]
   byId("code").dataset.state = state
   byId("board-state").textContent = notes.filter(Boolean).join(" · ")
   byId("board-question").textContent = title
