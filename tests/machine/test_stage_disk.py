@@ -67,11 +67,11 @@ def test_the_spool_moves_there_and_back_with_its_events(cli: Cli, control: Clust
     cli.ssh(NODE, "systemctl", "restart", "primetime-collector")  # seals what is open
     before = listed(cli)
     assert any(line.endswith(".sealed") for line in before)
-    fill = control.fill(NODE)
+    control.fill(NODE)
     assert cli.ssh(NODE, "mountpoint", SPOOL)
     assert listed(cli) == before
-    wait_for(lambda: control.accepts(NODE), "it takes traffic there")
-    fill()
+    wait_for(lambda: control.refused(NODE) == 0, "the collector runs there")
+    assert not control.accepts(NODE)
     assert int(cli.ssh(NODE, "df", "--output=avail", SPOOL).split()[-1]) < 1024  # KiB
     control.empty(NODE)
     assert listed(cli) == before
@@ -81,8 +81,8 @@ def test_the_spool_moves_there_and_back_with_its_events(cli: Cli, control: Clust
 
 
 def test_a_host_that_boots_meanwhile_does_not_use_a_stale_spool(cli: Cli, control: ClusterControl) -> None:
-    control.fill(NODE)
     post(cli, control, 20)
+    control.fill(NODE)
     control.kill(NODE)
     control.start(NODE)
     control.empty(NODE)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from selenium.webdriver import ActionChains
 
-from primetime.shows.stage import poller
+from primetime.shows.stage import act, poller
 from primetime.workflows.control.snapshot import Node, Poll, Proof
 from tests.support.servers.stage import FakeReadings, Running
 from tests.support.waiting import wait_for
@@ -20,6 +20,7 @@ SIZES = ((1280, 720), (1920, 1080), (390, 844))
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     monkeypatch.setattr(poller, "BOOKS_S", 0.2)
+    monkeypatch.setattr(act, "LEAD_S", 0)
 
 
 @pytest.fixture

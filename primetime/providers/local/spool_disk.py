@@ -1,8 +1,8 @@
-"""Moves a collector's spool to a small disk that can be filled without harm to this machine, and back.
+"""Moves a collector's spool to a small disk that is full, without harm to this machine, and back.
 
-The disk is an ext4 image in the host's folder, attached by a loop device that disappears with its last mount. Segments
-are small meanwhile; otherwise their preallocated space would hold a burst before the full disk takes effect. If the
-host reboots before `detach`, its collector and shipper do not start: they would use the folder below the mount point.
+The disk is an ext4 image in the host's folder, attached by a loop device that disappears with its last mount. Half of
+it is reserved for root, so that it stays full when the shipper removes segments. If the host reboots before `detach`,
+its collector and shipper do not start: they would use the folder below the mount point.
 """
 
 from __future__ import annotations
@@ -19,9 +19,7 @@ from primetime.core.paths import program_beside
 if TYPE_CHECKING:
     from libcloud.compute.base import Node
 
-SIZE_MB = 96
-SEGMENT_BYTES = 1 << 19  # holds two request bodies of the maximum size
-BALLAST = "ballast"  # also in spool_disk.sh
+SIZE_MB = 32
 _PROGRAM = program_beside(__file__, "spool_disk.sh")
 
 Run = Callable[[str], str]  # a shell script on the host → its output
@@ -41,20 +39,23 @@ class SpoolDisk:
         self._spool = spool
 
     def attach(self) -> None:
-        """Move the spool, with its contents, to the small disk. The collector continues to accept events there."""
-        needed_mb = SIZE_MB + 2 * int(self._run(f"du -sm {self._spool} | cut -f1"))
-        with self._image.open("wb") as file:
-            file.truncate(needed_mb << 20)
-        _command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", str(self._image))
+        """Move the spool, with its contents, to the full disk.
+
+        The collector stops first, and starts on that disk. Otherwise a burst would be over before it is ready.
+        """
+        self._resize(SIZE_MB)  # from now on, `detach` starts the collector again
+        spool_mb = int(self._run(f"systemctl stop primetime-collector && du -sm {self._spool} | cut -f1"))
+        self._resize(SIZE_MB + 3 * spool_mb)
+        _command("mkfs.ext4", "-q", "-m", "50", "-E", "lazy_itable_init=0,lazy_journal_init=0", str(self._image))
         device = _command("losetup", "--find", "--show", str(self._image))
         try:
             self._move("in", device)
         finally:
             _attempt("losetup", "--detach", device)  # a mounted device is only detached at its last unmount
 
-    def fill(self) -> None:
-        """Fill the remaining space."""
-        self._run(f"cat /dev/zero > {self._spool}/{BALLAST} 2> /dev/null || true")
+    def _resize(self, size_mb: int) -> None:
+        with self._image.open("wb") as file:
+            file.truncate(size_mb << 20)
 
     def detach(self) -> None:
         """Move the spool back with its contents. Also cleans up after an incomplete `attach` or a missing disk."""
@@ -69,7 +70,7 @@ class SpoolDisk:
         self._image.unlink()
 
     def _move(self, direction: str, device: str) -> None:
-        arguments = shlex.join([direction, device, self._spool, str(SEGMENT_BYTES)])
+        arguments = shlex.join([direction, device, self._spool])
         self._run(f"set -- {arguments}\n{_PROGRAM}")
 
 

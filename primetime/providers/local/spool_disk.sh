@@ -1,11 +1,9 @@
 #!/bin/sh
-# Moves a collector's spool to a small disk, or back.
-# Arguments: `in` or `out`, the disk's loop device, the spool's folder, and the size of a segment on the disk in bytes.
+# Moves a collector's spool to a small disk that is full, or back.
+# Arguments: `in` or `out`, the disk's loop device, and the spool's folder.
 set -e
-direction=$1 device=$2 spool=$3 segment_bytes=$4
+direction=$1 device=$2 spool=$3
 aside=/mnt/primetime-spool
-config=/etc/primetime/collector/lua/collector/config.lua
-saved_config=/root/collector-config.lua
 shipper_dropins=/etc/systemd/system/primetime-shipper.service.d
 collector_dropins=/etc/systemd/system/primetime-collector.service.d
 
@@ -35,8 +33,7 @@ move_in() {
     done
     mount "$device" "$spool"
     umount "$aside"
-    cp -a "$config" "$saved_config"
-    sed -i "s/segment_bytes = [^,]*/segment_bytes = $segment_bytes/" "$config"
+    cat /dev/zero >"$spool/ballast" 2>/dev/null || true
     start_services
 }
 
@@ -61,7 +58,6 @@ copy_back() {
 move_out() {
     # A disk that was never mounted as the spool has no drop-ins, and contains nothing new.
     if [ -e "$collector_dropins/small-disk.conf" ]; then copy_back; fi
-    if [ -e "$saved_config" ]; then mv "$saved_config" "$config"; fi
     if mountpoint -q "$aside"; then umount "$aside"; fi
     rm -rf "$aside" "$device" "$shipper_dropins/small-disk.conf" "$collector_dropins/small-disk.conf"
     for dropins in "$shipper_dropins" "$collector_dropins"; do

@@ -77,9 +77,7 @@ class Changes:
 
     def fill(self, host: str) -> None:
         self._state.add(("empty", host))
-        fill = self.control.fill(host)
-        self._wait_for_collector(host)
-        fill()
+        self.control.fill(host)
 
     def empty(self, host: str) -> None:
         self.control.empty(host)

@@ -23,7 +23,7 @@ def settle(
     period: Period,
     count: Callable[[Poll], dict[str, int]] | None = None,
 ) -> list[Result]:
-    """Replace Redis' tallies if they have a gap, or where times decide: a poll's own, or those of a requested period."""
+    """Replace Redis' tallies if they have a gap, or where times decide: a poll's own, or the requested ones."""
     results = {result.poll: result for result in live}
     recorded = {poll.name: poll for poll in parse_polls(stores.records).values()}
     for name in {*results, *recorded}:

@@ -22,6 +22,7 @@ from primetime.workflows.control.snapshot import LastBurst, Snapshot
 
 RECOVERY_S = 120.0
 POLL_S = 0.1
+LEAD_S = 10.0  # a fault waits so long for B, since no burst can begin while a collector or the store is away
 BLIND_S = 15.0  # after so long without the collectors' counts, a fault no longer waits to see its burst
 BURST_BATCH = 10  # updates in one request of a burst
 BURST_UPDATES = 100  # so many new updates come from a burst, not from the room's phones
@@ -51,6 +52,7 @@ class Cluster(Protocol):
     def verify(self, say: ReportProgress) -> dict[str, Any]: ...
     def ledger(self, say: ReportProgress) -> dict[str, Any]: ...
     def reset(self, say: ReportProgress) -> dict[str, Any]: ...
+    def created_ms(self) -> dict[str, int]: ...
     def follow_reset(self) -> None: ...
     def store_has_master(self) -> bool: ...
     def kill(self, node: str) -> None: ...
@@ -61,9 +63,10 @@ class Cluster(Protocol):
     def accepted(self, node: str) -> int: ...
     def next_collector_name(self) -> str: ...
     def postpone_expiry(self, more_s: float) -> None: ...
-    def add(self, say: ReportProgress) -> dict[str, Any]: ...
-    def remove(self, node: str, say: ReportProgress) -> float: ...
-    def fill(self, node: str) -> Callable[[], None]: ...
+    def add(self, say: ReportProgress, begin: ReportProgress) -> dict[str, Any]: ...
+    def remove(self, node: str, say: ReportProgress, begin: ReportProgress) -> float: ...
+    def fill(self, node: str) -> None: ...
+    def refused(self, node: str) -> int | None: ...
     def empty(self, node: str) -> None: ...
     def look(self, node: str) -> dict[str, Any]: ...
     def interrupt(self) -> None: ...
@@ -303,7 +306,7 @@ class ActionContext:
         try:
             yield
         except BaseException:
-            self.print(f"adding {node} failed; removing it again")
+            self.print(self.text("add_failed", node=node))
             self._director.repair(broken)
             raise
 
@@ -332,17 +335,29 @@ class ActionContext:
         kept.prove({**proved, node: ()}, at_ms)
 
     def note_sending(self) -> None:
-        """Note the collectors' count before this action's first event, for `wait_for_burst`."""
+        """Note the collectors' count before this action's first event, for `wait_for_votes`."""
         self.wait_for_counts()  # an old reading lacks earlier bursts
         self._director.total_before_sending = self.snapshot().counter.total
 
-    def wait_for_burst(self) -> None:
-        """Wait until a running burst has sent updates, so that a fault meets it."""
+    def wait_for_votes(self) -> None:
+        """Wait until votes arrive, so that a fault meets them. Without a burst or a vote, LEAD_S is the limit."""
+        director = self._director
+        until = time.monotonic() + LEAD_S
+        if not director.sends():
+            self.wait_for_counts()  # an old reading lacks earlier votes
+        total_before = self.snapshot().counter.total
 
-        def has_begun() -> bool:
-            first = self._director.total_before_sending
+        def have_come() -> bool:
             counter = self.snapshot().counter
+            if not director.sends():
+                return counter.total > total_before or time.monotonic() >= until
+            first = director.total_before_sending
             has_sent = first is not None and counter.total >= first + BURST_UPDATES
-            return has_sent or not self._director.sends() or counter.behind_s > BLIND_S
+            return has_sent or counter.behind_s > BLIND_S
 
-        self.wait(has_begun, self.text("wait_burst"), gives_way=False)
+        def awaited() -> str:
+            if director.sends():
+                return self.text("wait_burst")
+            return self.text("wait_votes", seconds=max(0, math.ceil(until - time.monotonic())))
+
+        self.wait(have_come, awaited, gives_way=False)

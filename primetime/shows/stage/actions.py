@@ -50,7 +50,7 @@ def wait_for_tally(act: ActionContext, counted: Callable[[], int], votes: int) -
 
 def kill_collector(act: ActionContext) -> str:
     node = act.cluster.nodes("collector")[0]
-    act.wait_for_burst()
+    act.wait_for_votes()
     with act.broken("start", node) as start:
         act.print(act.text("killing", node=node))
         act.cluster.kill(node)
@@ -70,7 +70,7 @@ def unplug_store(act: ActionContext) -> str:
     def waiting() -> int:
         return sum(queue.waiting for queue in act.snapshot().queues if queue.sink == "hbase")
 
-    act.wait_for_burst()
+    act.wait_for_votes()
     with act.broken("plug", node) as plug:
         act.cluster.unplug(node)
         until = time.monotonic() + UNPLUGGED_S

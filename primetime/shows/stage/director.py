@@ -285,7 +285,7 @@ class Director:
             self.room.start_over()
         if self._watch:
             self._watch.start_over()
-        self.kept.prove({}, 0)
+        self._keep_passed_checks()
         self.coverage.start_over(reset.at_ms if reset.is_proved else 0)
         with self._lock:
             for action, moment in self._moments.items():
@@ -296,6 +296,15 @@ class Director:
             self.last_burst = None
             self._screen = Screen.MAIN
             self._meeting += 1
+
+    def _keep_passed_checks(self) -> None:
+        """A reset repairs hosts, and spoils none. So only failed checks are outdated, and those of replaced hosts."""
+        failed_checks, at_ms = self.kept.proved
+        passed: dict[str, tuple[str, ...]] = {}
+        with suppress(PrimetimeError):
+            old_hosts = [node for node, created_ms in self.cluster.created_ms().items() if created_ms <= at_ms]
+            passed = {node: () for node in old_hosts if failed_checks.get(node) == ()}
+        self.kept.prove(passed, at_ms if passed else 0)
 
     def report_progress(self, moment: Action, line: str) -> None:
         """Update the progress of a running action."""
@@ -332,12 +341,12 @@ class Director:
         self.kept.remove(broken)
 
     def _remove(self, node: str) -> None:
-        self.cluster.remove(node, lambda line: None)
+        self.cluster.remove(node, lambda line: None, lambda step: None)
 
     def repair_all(self) -> list[PendingRepair]:
         """Repair all faults of a killed live page, and return them."""
         pending = list(self.kept.broken)
-        for broken in pending:
+        for broken in reversed(pending):  # the removal of a collector converges the others, so they must work
             self.repair(broken)
         return pending
 

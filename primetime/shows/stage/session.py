@@ -216,7 +216,10 @@ def _show_on_air(topology: Topology, now: datetime) -> str:
 def upcoming(topology: Topology, now: datetime) -> Next | None:
     """The next scheduled broadcast, or None."""
     to_come = (show for show in broadcasts(topology.timed, now, now + LOOK_AHEAD) if show.begins > now)
-    return next((Next(f"{show.name} begins", int(show.begins.timestamp() * 1000)) for show in to_come), None)
+    show = next(to_come, None)
+    if not show:
+        return None
+    return Next(topology.brand.texts("live.begins", show=show.name), int(show.begins.timestamp() * 1000))
 
 
 def readers(inventory: Inventory) -> Readers:

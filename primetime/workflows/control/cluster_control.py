@@ -36,7 +36,7 @@ from primetime.topology import Topology, load, read_file
 from primetime.topology.secrets.quoting import HostMask
 from primetime.topology.shows.series import rehearsal_show
 from primetime.workflows.control import node_details
-from primetime.workflows.control.collector_metrics import read_state
+from primetime.workflows.control.collector_metrics import CollectorState, read_state
 from primetime.workflows.control.own_commands import OwnCommands
 from primetime.workflows.control.repeats import count_repeats
 from primetime.workflows.guards.changing import Terms, changing, check_fault
@@ -45,6 +45,10 @@ from primetime.workflows.shows import rehearse
 
 RESPONSE_TIMEOUT_S = 2.0
 MAX_COMPARED_RUNS = 20  # rehearsals to compare, 1 to 2 s each
+
+
+def _ignore(step: str) -> None:
+    pass
 
 
 class Ballot(NamedTuple):
@@ -145,6 +149,11 @@ class ClusterControl:
         """The result of `demo reset --json`, which also removes an added collector."""
         return self._command(["demo", "reset"], say, self._declared.topology.argument)
 
+    def created_ms(self) -> dict[str, int]:
+        """The time of each host's creation, as far as it is known."""
+        nodes = self._driver.list_nodes() if self._driver else []
+        return {node.name: int(node.created_at.timestamp() * 1000) for node in nodes if node.created_at}
+
     def follow_reset(self) -> None:
         """Use the hosts that a reset has left, and forget earlier comparisons."""
         self._compared({})
@@ -205,20 +214,24 @@ class ClusterControl:
         """The name for another collector."""
         return extra_collector.extra_host_name(self._declared.topology)
 
-    def add(self, say: Callable[[str], None]) -> dict[str, Any]:
+    def add(self, say: Callable[[str], None], begin: Callable[[str], None] = _ignore) -> dict[str, Any]:
         """Create, converge and verify another collector. Returns {"seconds" of each step, "checked"}.
 
-        Raises NotAsDeclared if a check fails. The caller must remove the collector again, even after an error.
+        `begin` gets the name of each step. Raises NotAsDeclared if a check fails. The caller must remove the collector
+        again, even after an error.
         """
         node = self.next_collector_name()
         argument = str(extra_collector.write(self._reload_topology()))
         seconds = dict[str, float]()
         began = time.monotonic()
+        begin("creating")
         self._command(["up", "--yes"], say, argument)
         seconds["created"] = time.monotonic() - began
         self._use_inventory(live(load(argument)), node)
+        begin("converging")
         self._command(["converge"], say, argument)
         seconds["converged"] = time.monotonic() - began - seconds["created"]
+        begin("verifying")
         report = self._command(["verify", "--node", node], say, argument)
         seconds["verified"] = time.monotonic() - began - seconds["created"] - seconds["converged"]
         if report["failed"]:
@@ -228,12 +241,13 @@ class ClusterControl:
             )
         return {"seconds": seconds, "checked": report["checked"]}
 
-    def remove(self, node: str, say: Callable[[str], None]) -> float:
+    def remove(self, node: str, say: Callable[[str], None], begin: Callable[[str], None] = _ignore) -> float:
         """Drain and remove the added collector, and converge the other hosts. Returns the seconds until it was drained.
 
-        Raises PrimetimeError, and keeps the collector, if it cannot be drained.
+        `begin` gets the name of each step. Raises PrimetimeError, and keeps the collector, if it cannot be drained.
         """
         began = drained = time.monotonic()
+        begin("draining")
         if host := self._find_node(node):
             self.require_same()
             with changing(
@@ -244,9 +258,10 @@ class ClusterControl:
                 self._fault_driver().ex_wait_for_ssh([host])
                 self._drain(node, say)
                 drained = time.monotonic()
-                say(f"{node} is drained; removing it")
+                begin("deleting")
                 self._fault_driver().destroy_node(host)
         self._use_inventory(self._declared, "")
+        begin("converging_others")
         self._command(["converge", "--during-show"], say, is_cleanup=True)
         extra_collector.forget(self._declared.topology.name)
         return drained - began
@@ -261,18 +276,24 @@ class ClusterControl:
 
     def accepted(self, node: str) -> int:
         """The number of events that a collector has accepted, from its metrics; 0 if unknown."""
+        state = self._collector_state(node)
+        return state.events if state else 0
+
+    def refused(self, node: str) -> int | None:
+        """The requests of phones that a collector has answered with 503 since its start; None if it is silent."""
+        state = self._collector_state(node)
+        return state.refused if state else None
+
+    def _collector_state(self, node: str) -> CollectorState | None:
         address = self.inventory.located[node].address
         endpoints = self.inventory.every_endpoint("collector", "metrics")
         own = [endpoint for endpoint in endpoints if endpoint[0] == address]
-        state = read_state(own[0]) if own else None
-        return state.events if state else 0
+        return read_state(own[0]) if own else None
 
-    def fill(self, node: str) -> Callable[[], None]:
-        """Move a collector's spool to a separate small disk. Returns the function that fills it."""
+    def fill(self, node: str) -> None:
+        """Move a collector's spool to a separate small disk that is full."""
         self.check_fault()
-        disk = self._disk(node)
-        disk.attach()
-        return disk.fill
+        self._disk(node).attach()
 
     def empty(self, node: str) -> None:
         """Move the spool back, with its content."""
@@ -318,9 +339,10 @@ class ClusterControl:
 
     def _read_details(self, node: str) -> dict[str, Any]:
         """For an unreachable node, the log comes from the log store."""
+        texts = self.inventory.topology.brand.texts
         if local := self.inventory.processes(node):
-            return node_details.local_details(local)
-        details = node_details.read_details(node, self.inventory.located[node].ssh_config, self.local)
+            return node_details.local_details(local, texts)
+        details = node_details.read_details(node, self.inventory.located[node].ssh_config, self.local, texts)
         stores = [other for other in self.nodes("logs_store") if other != node]
         if "trouble" in details and stores:
             store = stores[0]

@@ -19,15 +19,19 @@ from primetime.workflows.control.cluster_readers import TIMEOUT_S, CountReading,
 
 EVENTS = re.compile(r"^primetime_collector_events_total(?:\{[^}]*\})? ([0-9.e+]+)$", re.MULTILINE)
 READY = re.compile(r"^primetime_collector_ready(?:\{[^}]*\})? ([01])$", re.MULTILINE)
+REFUSED = re.compile(
+    r'^primetime_collector_requests_total\{route="(?:events|beacon)",code="503"\} (\S+)$', re.MULTILINE
+)
 ENDPOINT = "metrics"
 MAX_AT_ONCE = 16
 
 
 class CollectorState(NamedTuple):
-    """Accepted events of a collector, and whether it is ready."""
+    """Accepted events of a collector, whether it is ready, and the requests of phones that got 503."""
 
     events: int
     is_ready: bool
+    refused: int = 0
 
 
 class AcceptedCounter:
@@ -101,4 +105,5 @@ def read(metrics: str) -> CollectorState | None:
         return None
     accepted = sum(int(float(value)) for value in events)
     is_ready = "0" not in READY.findall(metrics)
-    return CollectorState(accepted, is_ready)
+    refused = sum(int(float(value)) for value in REFUSED.findall(metrics))
+    return CollectorState(accepted, is_ready, refused)

@@ -13,4 +13,4 @@ echo '=='
 
 cut -d' ' -f1 /proc/loadavg
 awk '/MemTotal/ {total = $2} /MemAvailable/ {available = $2} END {print available, total}' /proc/meminfo
-df --output=pcent,avail -h / | tail -n 1
+df --output=pcent,avail -k / | tail -n 1

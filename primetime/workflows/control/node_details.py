@@ -10,6 +10,7 @@ from typing import Any
 from primetime.core import ssh
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import program_beside
+from primetime.core.texts import Texts
 from primetime.drivers.processes.node import ProcessNode
 from primetime.health import ask
 from primetime.health.units import Unit
@@ -23,8 +24,8 @@ _INSPECT = f"LOG_LINES={LOG_LINES}\n" + program_beside(__file__, "inspect_node.s
 _HELPERS = ("primetime-retry@", "primetime-disk-watch@")  # of interest only when they fail
 
 
-def read_details(node: str, ssh_config: str, local: bool) -> dict[str, Any]:
-    """Details of a node: services, log, load, memory and disk."""
+def read_details(node: str, ssh_config: str, local: bool, texts: Texts) -> dict[str, Any]:
+    """Details of a node. The figures of a `local` one are those of the whole machine."""
     script = f"{ask.command('read_matching', pattern='primetime-*.service')} || echo []\n{_INSPECT}"
     try:
         done = ssh.Host(ssh_config, node).attempt(script, within_s=10)
@@ -38,7 +39,8 @@ def read_details(node: str, ssh_config: str, local: bool) -> dict[str, Any]:
         "services": _describe_services(ask.parse(services)),
         "log": log.splitlines(),
         "shipper": json.loads(status) if status.strip() else None,
-        "figures": list(parse_metrics(figures, around=local)),
+        "figures": list(parse_metrics(figures, texts)),
+        "is_local": local,
     }
 
 
@@ -48,14 +50,15 @@ def _describe_services(units: Iterable[Unit]) -> list[list[str]]:
     return [[unit.name, words.get(unit.state, unit.why)] for unit in shown]
 
 
-def local_details(node: ProcessNode) -> dict[str, Any]:
+def local_details(node: ProcessNode, texts: Texts) -> dict[str, Any]:
     """Details of a node of the provider `processes`."""
     state = "paused" if node.is_paused else "running"
     return {
         "services": [[service.name, state if node.pid_of(service.name) else "dead"] for service in node.services()],
         "log": _format_lines(last_lines(node, LOG_LINES)),
         "shipper": local_shipper(node),
-        "figures": [("load of this machine", f"{os.getloadavg()[0]:.2f}")],
+        "figures": [(texts("live.load"), texts.format("{:.2f}", os.getloadavg()[0]))],
+        "is_local": True,
     }
 
 
@@ -81,15 +84,11 @@ def _format_lines(lines: Iterable[Line]) -> list[str]:
     return [f"{line.at:%Y-%m-%dT%H:%M:%S%z} {line.node} {line.unit}: {line.message}" for line in lines]
 
 
-def parse_metrics(text: str, around: bool) -> Iterator[tuple[str, str]]:
-    """Parse the last part of _INSPECT's output: load, memory in KiB, disk.
-
-    In a local container, these are the values of the whole machine (`around`), which their names mention.
-    """
+def parse_metrics(text: str, texts: Texts) -> Iterator[tuple[str, str]]:
+    """Parse the last part of _INSPECT's output: load, memory in KiB, and the disk's use and free KiB."""
     load, memory, disk = text.splitlines()
     free, total = (int(kib) / (1 << 20) for kib in memory.split())
-    used, available = disk.split()
-    whose = " of this machine" if around else ""
-    yield f"load{whose}", load
-    yield f"memory{whose}", f"{free:.1f} of {total:.1f} GiB free"
-    yield f"disk{whose}", f"{used} used, {available} free"
+    used, available_kib = disk.replace("%", "").split()
+    yield texts("live.load"), texts.separators(load)
+    yield texts("live.free_memory"), texts("live.memory_free", free=free, total=total)
+    yield texts("live.disk"), texts("live.disk_free", used=int(used), free=int(available_kib) / (1 << 20))

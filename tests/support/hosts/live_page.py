@@ -39,23 +39,23 @@ def ask(url: str, path: str, method: str = "GET") -> dict[str, Any]:
         return dict(json.load(answer))
 
 
-def played(url: str, moment: str, beside: str = "") -> dict[str, Any]:
-    """A moment that was begun, with `beside` when it asks for B, when all have ended; while the page is looked at."""
+@contextmanager
+def looking(url: str) -> Iterator[None]:
+    """Keep the page open, so that it reads the cluster."""
     parts = urlsplit(url)
     with urllib.request.urlopen(f"http://{parts.netloc}/snapshots?token={parts.fragment}", timeout=60):
+        yield
 
-        def states() -> dict[str, dict[str, Any]]:
-            return {each["id"]: each for each in ask(url, "/snapshot")["moments"]}
 
-        def ended() -> bool:
-            return all(states()[each]["state"] in ("done", "failed", "stopped") for each in (moment, beside) if each)
+def played(url: str, moment: str) -> dict[str, Any]:
+    """The button of an action that was begun, when it has succeeded."""
 
+    def button() -> dict[str, Any]:
+        return next(each for each in ask(url, "/snapshot")["moments"] if each["id"] == moment)
+
+    with looking(url):
         ask(url, f"/moments/{moment}", "POST")
-        if beside:
-            wait_for(lambda: "press B" in states()[moment]["line"], f"{moment} asks for a burst", 60)
-            ask(url, f"/moments/{beside}", "POST")
-        wait_for(ended, f"{moment} ends", 240)
-        found = states()
-        for each in filter(None, (moment, beside)):
-            assert found[each]["state"] == "done", found[each]["line"]
-        return found[moment]
+        wait_for(lambda: button()["state"] != "running", f"{moment} ends", 240)
+        ended = button()
+    assert ended["state"] == "done", ended["line"]
+    return ended

@@ -3,7 +3,7 @@
 import http.client
 import json
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -106,6 +106,7 @@ class FakeCluster:
         self.problems: list[dict[str, str]] = []
         self.taken = 0
         self.faults = {}
+        self.created: dict[str, int] = {}
         self.beside: dict[str, int] = {}
         self.expires = True
         self.poll = ""
@@ -181,6 +182,9 @@ class FakeCluster:
         seeded = {"updates": 20_013, "sha256": "b53e54629afcc360b7b0"}
         return {"seeded": seeded, "beside": self.beside}
 
+    def created_ms(self) -> dict[str, int]:
+        return dict.fromkeys(self.nodes("base"), 1) | self.created
+
     def follow_reset(self) -> None:
         self.extra = ""
 
@@ -202,21 +206,23 @@ class FakeCluster:
     def next_collector_name(self) -> str:
         return "collector-2"
 
-    def add(self, say: ReportProgress) -> dict[str, Any]:
+    def add(self, say: ReportProgress, begin: ReportProgress) -> dict[str, Any]:
         self.did.append("add collector-2")
         self.extra = "collector-2"
         if self.report["failed"]:
             raise NotAsDeclared("collector-2: 1 check failed, the first: is ready for traffic")
         return {"seconds": {"created": 4.0, "converged": 31.5, "verified": 6.0}, "checked": 30}
 
-    def remove(self, node: str, say: ReportProgress) -> float:
+    def remove(self, node: str, say: ReportProgress, begin: ReportProgress) -> float:
         self.did.append(f"remove {node}")
         self.extra = ""
         return 1.5
 
-    def fill(self, node: str) -> Callable[[], None]:
-        self.did.append(f"disk {node}")
-        return lambda: self.did.append(f"fill {node}")
+    def fill(self, node: str) -> None:
+        self.did.append(f"fill {node}")
+
+    def refused(self, node: str) -> int:
+        return 0
 
     def empty(self, node: str) -> None:
         self.did.append(f"empty {node}")

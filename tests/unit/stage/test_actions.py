@@ -1,7 +1,7 @@
 """The moments of the live page: their effects and messages, repairs after them, and when each can be started."""
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -9,7 +9,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.records.verdict import Verdict
-from primetime.shows.stage import act, actions, scale_actions
+from primetime.shows.stage import act, actions
 from primetime.shows.stage.backlog import Backlog
 from primetime.shows.stage.director import Director
 from primetime.shows.stage.poller import Billing, Poller
@@ -26,6 +26,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path))
     monkeypatch.setattr(actions, "UNPLUGGED_S", 0.6)
     monkeypatch.setattr(actions, "DEAD_S", 0.1)
+    monkeypatch.setattr(act, "LEAD_S", 0)
     return tmp_path
 
 
@@ -107,13 +108,6 @@ def test_a_burst_that_does_not_pass_is_a_failure(director: Director, wrong: dict
     failed = final_state(director, "burst")
     assert failed.state == "failed"
     assert f"{wrong.get('missing', 0)} missing." in failed.line
-
-
-def test_a_killed_collector_is_started_and_waited_for(director: Director) -> None:
-    director.begin("kill")
-    assert final_state(director, "kill").state == "done"
-    assert did(director) == ["kill collector-1", "start collector-1"]
-    assert "was down for 0.1 s" in state(director, "kill").line
 
 
 def test_a_killed_collector_stays_down_until_the_page_has_shown_it(
@@ -210,19 +204,6 @@ def test_a_new_collector_that_fails_its_checks_is_removed_immediately(director: 
     assert director.kept.broken == []
 
 
-def test_a_collector_that_is_removed_is_counted_after(director: Director) -> None:
-    assert isinstance(director.cluster, FakeCluster)
-    with pytest.raises(PrimetimeError, match="no collector was added; press A to add one"):
-        director.begin("remove")
-    director.cluster.extra = "collector-2"
-    director.kept.add(("remove", "collector-2"))
-    director.begin("remove")
-    removed = final_state(director, "remove")
-    assert (removed.state, did(director)) == ("done", ["remove collector-2", "ledger"])
-    assert removed.line == "collector-2 was drained in 1.5 s and removed. 0 missing."
-    assert director.kept.broken == []
-
-
 def test_a_removal_after_which_something_is_missing_is_a_failure(director: Director) -> None:
     assert isinstance(director.cluster, FakeCluster)
     director.cluster.extra, director.cluster.problems = "collector-2", [{"what": "missing", "name": "01J"}]
@@ -243,35 +224,6 @@ def test_machines_are_only_added_and_removed_while_nothing_else_runs(director: D
     assert {state(director, each).refused for each in ("burst", "kill", "fill")} == {"wait for “Add a collector”"}
     director.cluster.hold.clear()
     assert final_state(director, "add").state == "done"
-
-
-def test_a_disk_is_filled_and_the_spool_is_back_where_it_was(
-    director: Director, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert isinstance(director.cluster, FakeCluster)
-    monkeypatch.setattr(scale_actions, "FULL_S", 0.6)
-    filled = director.cluster.fill
-
-    def fill(node: str) -> Callable[[], None]:
-        fills = filled(node)
-
-        def full() -> None:
-            fills()
-            director.cluster.accepting = False
-
-        return full
-
-    def empty(node: str) -> None:
-        director.cluster.did.append(f"empty {node}")
-        director.cluster.accepting = True
-
-    monkeypatch.setattr(director.cluster, "fill", fill)
-    monkeypatch.setattr(director.cluster, "empty", empty)
-    director.begin("fill")
-    done = final_state(director, "fill")
-    assert did(director) == ["disk collector-1", "fill collector-1", "empty collector-1"]
-    assert (done.state, "phones got 503 for 1 s, and retried" in done.line) == ("done", True)
-    assert director.kept.broken == []
 
 
 def test_one_fault_can_run_at_a_time_together_with_a_burst(director: Director, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -323,18 +275,19 @@ def test_failed_checks_are_shown_by_node(director: Director) -> None:
     assert director.kept.proved[0] == {"collector-1": (), "store-1": (), "redis-1": ("redis: is running",)}
 
 
-def test_a_reset_takes_the_further_collector_with_it_and_what_was_proved(director: Director) -> None:
+def test_a_reset_takes_the_added_collector_and_keeps_the_passed_checks_of_old_hosts(director: Director) -> None:
     assert isinstance(director.cluster, FakeCluster)
     director.cluster.extra = "collector-2"
+    director.cluster.created = {"store-1": 6}
     director.kept.add(("remove", "collector-2"))
-    director.kept.prove({"collector-1": ()}, 1)
+    director.kept.prove({"collector-1": (), "collector-2": (), "store-1": (), "redis-1": ("redis: is running",)}, 5)
     director.begin("reset")
     done = final_state(director, "reset")
     assert (done.state, did(director)) == ("done", ["reset"])
     assert done.line.startswith("Restored the seeded state in 0.")
     assert done.line.endswith(" s: 20,013 updates, sha256 b53e54629afc…")
     assert director.kept.broken == []
-    assert director.kept.proved == ({}, 0)
+    assert director.kept.proved == ({"collector-1": ()}, 5)
 
 
 def test_after_a_reset_every_button_is_as_in_the_beginning(director: Director) -> None:
@@ -345,30 +298,14 @@ def test_after_a_reset_every_button_is_as_in_the_beginning(director: Director) -
     assert {each.state for each in director.states() if each.id != "reset"} == {"ready"}
 
 
-def test_a_fault_that_is_pressed_right_after_a_burst_waits_until_phones_send(
-    director: Director, readings: FakeReadings
-) -> None:
-    assert isinstance(director.cluster, FakeCluster)
-    director.cluster.hold.set()
-    director.begin("burst")
-
-    def room_votes():
-        readings.total += 1
-        return director.snapshot().counter.rate
-
-    with director.looking():
-        wait_for(room_votes)
-        director.begin("kill")
-        wait_for(lambda: state(director, "kill").line == "waiting for the burst", "it waits")
-        assert did(director) == ["burst 100000"]
-
-        def kills_while_they_send() -> bool:
-            readings.total += 1_000
-            return "kill collector-1" in did(director)
-
-        wait_for(kills_while_they_send, "it breaks what it is to break")
-    director.cluster.hold.clear()
-    assert final_state(director, "burst").state == "done"
+def test_a_fault_without_a_burst_waits_for_the_first_vote_of_the_room(director, readings, monkeypatch):
+    monkeypatch.setattr(act, "LEAD_S", 100)
+    readings.total = 5_000
+    director.begin("kill")
+    wait_for(lambda: state(director, "kill").line.startswith("Press B now."), "it waits")
+    assert did(director) == []
+    readings.total += 1
+    assert final_state(director, "kill").state == "done"
 
 
 def test_a_fault_does_not_take_updates_since_an_old_reading_for_its_burst(director, readings):

@@ -9,6 +9,7 @@ import pytest
 
 from primetime.core.event import ulid
 from primetime.core.records.verdict import Verdict
+from primetime.core.texts import Texts
 from primetime.data.storage.spool.directory import SegmentId
 from primetime.data.storage.tables.ledger import Row
 from primetime.providers.local import background, expiry
@@ -105,12 +106,15 @@ def test_numbers_are_grouped_as_people_read_them() -> None:
     assert group_digits("48120 of 100000 answered in 999 s") == "48,120 of 100,000 answered in 999 s"
 
 
-def test_metrics_of_a_host_have_names_and_their_daemon() -> None:
-    output = "0.71\n17662476 24684092\n  23%  31G\n"
-    values = ["0.71", "16.8 of 23.5 GiB free", "23% used, 31G free"]
-    assert list(parse_metrics(output, around=False)) == list(zip(("load", "memory", "disk"), values, strict=True))
-    around = [f"{name} of this machine" for name in ("load", "memory", "disk")]
-    assert list(parse_metrics(output, around=True)) == list(zip(around, values, strict=True))
+def test_metrics_of_a_host_are_in_the_page_s_language() -> None:
+    output = "0.71\n17662476 24684092\n  23%  32505856\n"
+    assert dict(parse_metrics(output, Texts("en"))) == {
+        "load": "0.71",
+        "memory free": "16.8 of 23.5 GiB",
+        "disk": "23 % used, 31.0 GiB free",
+    }
+    dutch = [value for _, value in parse_metrics(output, Texts("nl"))]
+    assert dutch == ["0,71", "16,8 van 23,5 GiB", "23 % gebruikt, 31,0 GiB vrij"]
 
 
 def test_the_expiry_is_read_when_its_file_changes(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -218,7 +218,7 @@ def test_an_unopened_poll_is_amber_and_gives_its_show_a_card(tmp_path):
 
 
 def page_after(folder, last_event_s, changes, broadcast=""):
-    """The first page's text, and Grafana's verdicts, so long after the last event of `quiz`. Its poll closed 60 s ago."""
+    """The first page's text and Grafana's verdicts, so long after the last event of `quiz`. Its poll has closed."""
     now = int(time.time())
     times = [*range(now - 7200, now - 60, 60), *range(now - 60, now + 600, 5)]
     values = {key: value for key, value in (host("a") | host("b") | changes).items() if value is not None}

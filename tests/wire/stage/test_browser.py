@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from selenium.webdriver import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
@@ -204,14 +205,18 @@ def test_a_moment_s_longest_line_is_read_whole(browser: Any, running: Running, m
         assert browser.execute_script(CUT_LINES) == []
 
 
-def test_the_reset_is_in_the_drawer_and_pressed_twice(browser: Any, running: Running) -> None:
-    open_(browser, running)
+@pytest.mark.parametrize("size", SIZES[::2])
+def test_no_double_click_answers_the_question_of_a_reset(browser: Any, running: Running, size: tuple[int, int]) -> None:
+    open_(browser, running, *size)
     press(browser, "d")
-    button = browser.find_element(By.ID, "reset")
+    button, answer = (browser.find_element(By.ID, name) for name in ("reset", "reset-yes"))
     button.click()
-    wait_for(lambda: button.text == "Press again to reset", "it asks again")
+    press(browser, "d", "d")
+    wait_for(lambda: not answer.is_displayed(), "the closed panel has withdrawn its question")
+    ActionChains(browser).double_click(button).double_click().send_keys(Keys.ENTER, Keys.ENTER).perform()
+    wait_for(answer.is_displayed, "the question")
     assert running.cluster.did == []
-    button.click()
+    answer.click()
     wait_for(lambda: "Restored the seeded state in" in text(browser, "reset-says"), "its line")
     assert running.cluster.did == ["reset"]
 

@@ -10,6 +10,8 @@ import { ago, cause, number, t, text } from "/texts.js"
 
 const WHEN = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "medium", timeStyle: "medium" })
 const DAY = new Intl.DateTimeFormat(t("language.dates"), { dateStyle: "long", timeZone: "UTC" })
+const PRICE = new Intl.NumberFormat(t("language.locale"), { minimumFractionDigits: 3, maximumFractionDigits: 3 })
+const SERVICE_STATES = ["running", "idle", "paused", "dead"] // any other is the cause of a failure
 const $ = (id) => document.getElementById(id)
 const POLL_ACTIONS = ["open", "close"] // their buttons are on the poll's screen
 const STATE_SIGNS = { ready: "", running: "…", done: "✓", failed: "✕", stopped: "" }
@@ -34,8 +36,7 @@ let refusal = { line: "", atMs: 0 }
 const REFUSAL_MS = 6000
 let hasSnapshot
 let requests = new Promise((resolve) => (hasSnapshot = resolve)) // those of keys, in their order
-const ASK_AGAIN_MS = 4000 // time to press Reset a second time
-let resetAskedMs = -ASK_AGAIN_MS
+const ELAPSED_FROM_MS = 10_000 // an action that takes longer shows its time
 
 // -- receiving snapshots
 
@@ -157,7 +158,7 @@ function money({ price, cost, capacity, nodes }) {
   pairs($("cost"), Object.entries(cost ?? {}))
   const rows = (capacity ?? []).map(({ name, least, most, size, hour }) => {
     const here = new Set(nodes.filter((node) => node.name.startsWith(`${name}-`)).map((node) => node.name)).size
-    return [name, here || "–", least === most ? least : t("live.range", { least, most }), size, hour === null ? t("live.unknown") : hour.toFixed(3)]
+    return [name, here || "–", least === most ? least : t("live.range", { least, most }), size, hour === null ? t("live.unknown") : PRICE.format(hour)]
   })
   const table = $("capacity")
   const words = JSON.stringify(rows)
@@ -218,22 +219,28 @@ function tell(all) {
   const ends = (moment) => (moment.state === "running" ? Infinity : moment.since_ms)
   const latest = begun.reduce((a, b) => (ends(b) > ends(a) || (ends(b) === ends(a) && b.began_ms > a.began_ms) ? b : a), begun[0])
   const beside = begun.filter((moment) => moment !== latest && ends(moment) >= latest.began_ms).sort((a, b) => b.began_ms - a.began_ms)[0]
-  const lines = refused ? [["", refused]] : !latest ? [["", t(snapshot.room?.is_demo ? "live.ready_demo" : "live.ready")]] : [beside, latest].filter(Boolean).sort((a, b) => a.began_ms - b.began_ms).map((moment) => [moment.key.toUpperCase() || moment.name, `${moment.line} ${STATE_SIGNS[moment.state]}`])
+  const shown = refused ? [] : [beside, latest].filter(Boolean).sort((a, b) => a.began_ms - b.began_ms)
+  const lines = refused ? [["", refused]] : !latest ? [["", t(snapshot.room?.is_demo ? "live.ready_demo" : "live.ready")]] : shown.map((moment) => [moment.key.toUpperCase() || moment.name, `${moment.line} ${STATE_SIGNS[moment.state]}`])
   text("board-line", refused || (latest ? `${latest.line} ${STATE_SIGNS[latest.state]}` : ""))
   const words = JSON.stringify(lines)
-  if ($("told").dataset.words === words) return
-  $("told").dataset.words = words
-  $("told").replaceChildren(...lines.map(([key, line]) => element("p", "", ...(key ? [element("kbd", "", key), " "] : []), line)))
+  if ($("told").dataset.words !== words) {
+    $("told").dataset.words = words
+    $("told").replaceChildren(...lines.map(([key, line]) => element("p", "", ...(key ? [element("kbd", "", key), " "] : []), line)))
+  }
+  shown.forEach((moment, at) => ($("told").children[at].dataset.elapsed = elapsed(moment)))
+}
+
+// The style sheet draws it, so that a screen reader does not announce each second.
+function elapsed({ state, began_ms }) {
+  const ms = snapshot.at_ms - began_ms
+  return state === "running" && began_ms && ms >= ELAPSED_FROM_MS ? ` ${countdown(ms)}` : ""
 }
 
 const lastRefusal = () => (performance.now() < refusal.atMs + REFUSAL_MS ? refusal.line : "")
 
-// Reset must be pressed twice, because it deletes data.
 function resettable(moment) {
   if (!moment) return
-  const asked = performance.now() < resetAskedMs + ASK_AGAIN_MS
   $("reset").setAttribute("aria-disabled", String(Boolean(moment.refused)))
-  text("reset", asked ? t("live.reset_again") : t("live.reset"))
   const usual = moment.refused ? t("live.not_now", { why: moment.refused }) : t("live.reset_text")
   text("reset-says", lastRefusal() || (moment.state === "ready" ? usual : moment.line))
 }
@@ -420,11 +427,16 @@ function refuse(line) {
   if (snapshot) moments(snapshot.moments)
 }
 
+// The answer is another button, below the one that asks, so no double click and no held key can give it.
+function askForReset() {
+  if ($("reset").getAttribute("aria-disabled") === "true") return
+  $("reset-question").hidden = false
+}
+
 function reset() {
-  const again = performance.now() < resetAskedMs + ASK_AGAIN_MS
-  resetAskedMs = again ? -ASK_AGAIN_MS : performance.now()
-  if (again) begin("reset")
-  if (snapshot) moments(snapshot.moments)
+  $("reset-question").hidden = true
+  $("reset").focus()
+  begin("reset")
 }
 
 async function openNode(name) {
@@ -440,13 +452,13 @@ async function openNode(name) {
   }
   const body = []
   const section = (title, ...parts) => body.push(element("h3", "", title), ...parts)
-  if (found.trouble) body.push(element("p", "", found.trouble))
+  if (found.trouble) body.push(element("p", "", cause(found.trouble, "map.unreachable")))
   if (found.groups) body.push(element("p", "soft", found.groups.join(" · ")))
   const verified = found.verified
   if (!isHidden(snapshot, "verify")) section(t("live.checks"), ...(verified == null ? [element("p", "", t("live.checks_not_run"))] : verified.length ? verified.map((check) => element("p", "", `✕ ${check}`)) : [element("p", "", t("live.checks_passed", { ago: ago(Date.now() + skewMs - found.verified_ms) }))]))
-  if (found.services) section(t("live.services"), list(found.services.map(([unit, state]) => [unit, state === "running" ? t("live.running") : state])))
+  if (found.services) section(t("live.services"), list(found.services.map(([unit, state]) => [unit, SERVICE_STATES.includes(state) ? t(`live.service_${state}`) : cause(state, "live.service_dead")])))
   if (found.shipper?.sinks) section("Shipper", list(Object.entries(found.shipper.sinks).flatMap(([sink, said]) => [[t("live.sink_waiting", { sink }), number.format(said.lag_events ?? 0)], [t("live.sink_shipped", { sink }), number.format(said.events ?? 0)], ...(said.last_error ? [[t("live.sink_error", { sink }), said.last_error]] : [])])))
-  if (found.figures) section("Host", list(found.figures))
+  if (found.figures) section(t(found.is_local ? "live.machine" : "live.host"), list(found.figures))
   if (found.log) section(t("live.log"), element("pre", "", found.log.join("\n")))
   if (found.logs) section(t("live.warnings"), element("pre", "", found.logs))
   $("node-body").replaceChildren(...body)
@@ -517,7 +529,9 @@ $("open-drawer").addEventListener("click", KEYS.d)
 $("end").addEventListener("click", () => begin("close"))
 $("scan").addEventListener("click", KEYS.q)
 $("turn").addEventListener("click", KEYS.s)
-$("reset").addEventListener("click", reset)
+$("reset").addEventListener("click", askForReset)
+$("reset-yes").addEventListener("click", reset)
+$("drawer").addEventListener("close", () => ($("reset-question").hidden = true))
 $("stay").addEventListener("click", () => inTurn(() => post("/expiry")))
 $("leave-poll").addEventListener("click", leavePoll)
 $("code").addEventListener("cancel", leavePoll) // a phone's back button
