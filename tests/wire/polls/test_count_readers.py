@@ -49,6 +49,7 @@ def counted(tmp_path, operator, server):
 
 
 def lose_a_vote(operator):
+    operator.client.hdel(f"vote:{SHOW}:final", "bob")
     operator.client.hset(f"tally:{SHOW}:final", "a", 1)
     operator.client.hset("tally:/upsets", "losses", "a-loss")
 

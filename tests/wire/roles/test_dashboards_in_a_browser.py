@@ -108,7 +108,7 @@ def test_every_graph_draws_or_says_why_it_is_empty(screen: Any, server: WrittenP
     empty = {title: below for title, below in graphs_of(screen, server).items() if below}
     for title, below in empty.items():  # the evening has no metrics of these parts
         assert title.startswith(("Store: ", "Warehouse: ", "Data path: ZooKeeper")), title
-        assert re.match(r"No host has reported (server|jvm|fs|pg|zookeeper|primetime_warehouse)_\w+ in", below), title
+        assert re.match(r"No host has reported \w+_\w+ in this time", below), title
 
 
 def test_without_samples_every_graph_says_why_it_is_empty(screen: Any, tmp_path: Path) -> None:

@@ -44,7 +44,7 @@ from tests.support.servers.collector_server import collector
 from tests.support.servers.stage import FakeReadings, stage
 from tests.support.servers.static_files import served
 from tests.support.shipping import RECEIVED_MS, SHOW
-from tests.support.stage_page import SIZES, open_, press, sized, text
+from tests.support.stage_page import NOW_MS, SIZES, open_, press, sized, text
 from tests.support.viewers import viewer
 from tests.support.waiting import wait_for
 
@@ -281,6 +281,31 @@ def test_a_demo_s_vote_fits_the_main_screen(browser, readings, name, language, h
         wait_for(lambda: text(browser, "last") == "1.002.000" and "HBase" in text(browser, "places"), "the count")
         assert "21,5" in text(browser, "hero-2")
         assert faults(browser, f"demo-{language}") == []
+        room._live = {("final", 1): Reading({}, "loss")}
+        wait_for(lambda: text(browser, "last") == "?", "no count during a gap")
+        gap = brand.texts("live.count_gap")
+        assert gap in text(browser, "poll-name") and gap in text(browser, "board-state")
+        assert "%" not in text(browser, "choices") + text(browser, "board-choices")
+        assert faults(browser, f"demo-{language}-gap") == []
+        leave(browser)
+
+
+def test_a_dutch_page_has_dutch_prices_and_details_and_the_time_of_a_long_action(browser, readings, tmp_path):
+    leave(browser)
+    groups = ({"name": "edge", "least": 2, "most": 8, "size": "c7g.large", "hour": 0.107},)
+    readings.poll = replace(readings.poll, choices=(), has_gap=True)
+    with stage(readings, brand=brand_of("nl", tmp_path), capacity=groups) as running:
+        open_(browser, running)
+        assert "0,107" in text(browser, "capacity")
+        wait_for(lambda: "even geen live telling" in text(browser, "poll-name"), "the gap")
+        director = running.director
+        director._set(director._moments["add"], "running", "collector-2 wordt gecontroleerd", NOW_MS - 60_000)
+        elapsed = "return getComputedStyle(document.querySelector('#told p'), '::after').content"
+        wait_for(lambda: re.fullmatch(r'" \d+:\d\d"', browser.execute_script(elapsed)), "its time")
+        assert faults(browser, "long-action-nl") == []
+        browser.find_element(By.CSS_SELECTOR, ".host").click()
+        wait_for(lambda: "draait" in text(browser, "node-body"), "the details")
+        assert "Deze host" in text(browser, "node-body")
         leave(browser)
 
 
