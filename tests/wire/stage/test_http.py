@@ -52,7 +52,13 @@ def test_two_browsers_see_the_same_numbers_move_and_cost_the_cluster_what_one_co
         running.readings.poll = Poll("q1", (("a", 2), ("b", 1)))
         for snapshots in (one, two):
             snapshot = next(each for each in snapshots if each["counter"]["last"] == 30_000)
-            assert snapshot["poll"] == {"name": "q1", "choices": [["a", 2], ["b", 1]], "show": "", "unverified": 0}
+            assert snapshot["poll"] == {
+                "name": "q1",
+                "choices": [["a", 2], ["b", 1]],
+                "show": "",
+                "unverified": 0,
+                "has_gap": False,
+            }
             assert (snapshot["goal"], snapshot["scale"]) == (100_000, 10)
 
 
