@@ -90,8 +90,8 @@ class Collector(RoleSettings):
     # connect there; 0: phones use the port of the cluster's balancer or collectors
     public_port: int = 0
     certificate_days: int = 398  # lifetime of an own certificate; browsers accept no longer period
-    # also accept plain HTTP from phones; always the case without a certificate, and by default off with a given one or
-    # with acm_certificate
+    # also accept plain HTTP from phones; always the case without a certificate, and by default off with a given one,
+    # with acm_certificate or with hardened
     plain: bool = True
     # the ACME server from which `certificate renew` gets a certificate
     acme_directory: str = "https://acme-v02.api.letsencrypt.org/directory"

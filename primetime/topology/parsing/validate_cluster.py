@@ -89,9 +89,11 @@ def _watching(roles: list[str], every: set[str]) -> Iterator[str]:
 
 
 def with_safe_defaults(data: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
-    """The settings with the defaults that follow from a certificate for real phones, and from `keep_days`."""
+    """The settings with the defaults that follow from a certificate for real phones, `hardened` and `keep_days`."""
     defaults: dict[str, Any] = {}
     if settings.get("collector_certificate") == "given" or "acm_certificate" in data:
+        defaults["collector_plain"] = False
+    if settings.get("collector_certificate") and data.get("hardened") in (True, "strict"):
         defaults["collector_plain"] = False
     if settings.get("app_web_tls") == "proxy" and data.get("provider") == "ec2":
         defaults["app_web_proxy_protocol"] = True
