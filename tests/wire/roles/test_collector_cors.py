@@ -58,7 +58,9 @@ def test_a_page_of_a_declared_origin_can_send_events_and_read_the_answer(server:
     answer = server.request("POST", "/events", compact([sent]), Origin=ORIGIN)
     assert (answer.status, answer.headers["Access-Control-Allow-Origin"]) == (204, ORIGIN)
     assert answer.headers["Vary"] == "Origin"
-    assert answer.headers["Access-Control-Expose-Headers"] == "Retry-After, Date, Primetime-Verified"
+    assert (
+        answer.headers["Access-Control-Expose-Headers"] == "Retry-After, Date, Primetime-Verified, Primetime-Received"
+    )
     assert server.stored()[-1] == compact(sent)
 
 

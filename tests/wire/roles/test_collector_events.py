@@ -17,6 +17,13 @@ def server() -> Iterator[Server]:
         yield running
 
 
+def test_each_answer_has_the_time_of_its_copy_in_the_spool(server: Server) -> None:
+    sent = event()
+    answers = [server.post([sent]) for _ in range(3)]
+    records = [record for segment in server.segments() for record in segment.records if compact(sent) in record.events]
+    assert [int(answer.headers["Primetime-Received"]) for answer in answers] == [each.received_ms for each in records]
+
+
 def test_an_acknowledged_event_is_in_the_spool_byte_for_byte(server: Server) -> None:
     raw = b'{"user":"ann", "id":"%s","extra":[1.50,"\\u00e9\xc3\xa9"],"show":"news","pos_ms":0}' % new_id().encode()
     assert server.post(b"[" + raw + b"]").status == 204

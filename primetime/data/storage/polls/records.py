@@ -257,6 +257,7 @@ class Poll:
             "opened_ms": self.opened_ms,
             "closed_ms": self.closed_ms,
             "round": self.round,
+            "first_round": self._first_round(),
             "revision": self.revision,
             "votes": votes if are_votes_shown else None,
         }

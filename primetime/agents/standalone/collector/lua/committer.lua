@@ -61,12 +61,14 @@ end
 
 local function append(segment, group)
     local sequence, last = segment.records + 1, group.unverified
+    local received_ms = stamp()
+    group.received = ("%d"):format(received_ms) -- the header Primetime-Received
     if not last then
         return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes,
-                         group.count, stamp(), false, false, false, segment.path)
+                         group.count, received_ms, false, false, false, segment.path)
     end
     return disk.call("segment", "append", segment.fd, segment.bytes, sequence, group.address, group.bytes - last.bytes,
-                     group.count, stamp(), last.address, last.bytes, segment.marks and last.count, segment.path)
+                     group.count, received_ms, last.address, last.bytes, segment.marks and last.count, segment.path)
 end
 
 local function write(group)

@@ -7,6 +7,7 @@ local shows = require "collector.shows"
 
 local KEEP_S = 7200 -- how long a browser may cache a preflight; this is Chromium's maximum
 local USUAL_HEADERS = "Content-Type, Content-Encoding, Authorization"
+local EXPOSED_HEADERS = "Retry-After, Date, Primetime-Verified, Primetime-Received" -- Date: to renew tokens
 
 local M = {}
 
@@ -23,7 +24,7 @@ function M.headers()
     ngx.header["Access-Control-Allow-Origin"] = origin
     -- Collectors read no cookies. But a beacon with a content type, and many HTTP libraries, ask to send credentials.
     if origin ~= "*" then ngx.header["Access-Control-Allow-Credentials"] = "true" end
-    ngx.header["Access-Control-Expose-Headers"] = "Retry-After, Date, Primetime-Verified" -- Date: to renew tokens
+    ngx.header["Access-Control-Expose-Headers"] = EXPOSED_HEADERS
 end
 
 -- Responds to a preflight. Allows all headers that it asks for, since tracing libraries and frameworks add their own.

@@ -105,6 +105,7 @@ function M.answer(route, group, status, text, is_check)
         refuse(status, text)
     elseif groups.wait(group) then
         if text then ngx.header["Primetime-Verified"] = text end
+        ngx.header["Primetime-Received"] = group.received
         counters.answered(route, 204)
         return ngx.exit(204) -- does not return
     else

@@ -139,9 +139,10 @@ function M.get()
         return refuse(401, "this is no read token of the show: create one with primetime poll token")
     end
     local view = token and poll.whole or poll.public
-    local age_ms = poll.read_ms > 0 and math.max(0, clock.wall_ms() - poll.read_ms) or 0
-    if view.age_ms ~= age_ms then
-        view.age_ms, view.body = age_ms, ('{"age_ms":%d,%s\n'):format(age_ms, view.rest)
+    local now_ms = clock.wall_ms()
+    if view.now_ms ~= now_ms then
+        local age_ms = poll.read_ms > 0 and math.max(0, now_ms - poll.read_ms) or 0
+        view.now_ms, view.body = now_ms, ('{"age_ms":%d,"now_ms":%d,%s\n'):format(age_ms, now_ms, view.rest)
         view.length = tostring(#view.body)
     end
     ngx.header["Cache-Control"] = token and "private, no-store" or "public, max-age=1"
