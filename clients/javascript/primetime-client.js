@@ -98,7 +98,6 @@ export class PrimetimeClient {
     this.hurry()
   }
 
-  // Ends the pause after a failure, even if it has not begun.
   hurry() {
     this.urgent = true
     this.wake?.()
@@ -126,13 +125,11 @@ export class PrimetimeClient {
     this.uncounted = null
   }
 
-  // A crowd's handshakes take the collectors more time than its events.
   async connect(withinMs = 60000) {
     await new Promise((resolve) => setTimeout(resolve, Math.random() * withinMs))
     await fetch(this.urls[0].replace(/events$/, "live")).catch(() => {})
   }
 
-  // Browsers close an idle connection after 30 to 300 s.
   keepWarm(on = true) {
     clearTimeout(this.warming)
     this.nextAskMs = 0
@@ -165,7 +162,6 @@ export class PrimetimeClient {
     }
   }
 
-  // One page at a time sends what other pages have left. Each page sends its own events, since others may be frozen.
   async inTurn(step) {
     if (!this.locks || this.denied > 30) {
       this.denied = 0
@@ -177,7 +173,6 @@ export class PrimetimeClient {
     })
   }
 
-  // Sends one batch; how long to wait before the next, in ms.
   async step(shared) {
     this.idle = this.fresh = this.urgent = false
     this.outbox.tidy()
@@ -191,7 +186,7 @@ export class PrimetimeClient {
     const answer = await this.post(batch)
     if (answer.status === 204) return this.acknowledged(batch, answer)
     if (answer.status === 401) return this.unauthorized(answer)
-    if (!REFUSED.includes(answer.status)) return this.failed(batch, answer)
+    if (!REFUSED.includes(answer.status) && !answer.receivedMs) return this.failed(batch, answer)
     if (batch.length > 1) {
       this.most = Math.floor(batch.length / 2) // until the refused event is alone
       return 0
@@ -201,11 +196,10 @@ export class PrimetimeClient {
     if (answer.said.startsWith("<") && !this.othersPass(key)) return this.failed(batch, answer)
     const reason = `${answer.status} ${answer.said}`
     if (reason.includes("than its token")) this.resend(key, event, reason)
-    else this.park(key, event, reason)
+    else this.park(key, event, reason, undefined, answer.receivedMs)
     return 0
   }
 
-  // A lasting 401 ends each `save`. Its event still waits for a token, unless it is a guest's.
   unauthorized({ said, retryAfterMs }) {
     const why = !this.pass ? "none" : said.includes("ended") ? "ended" : "wrong"
     this.refusals++
@@ -218,7 +212,8 @@ export class PrimetimeClient {
     return this.pause(`401 ${said}`, retryAfterMs)
   }
 
-  park(key, event, reason, unverified) {
+  park(key, event, reason, unverified, receivedMs) {
+    this.outbox.note(key, () => ({ refusal: unverified ? "unverified" : "refused", refusedMs: receivedMs }))
     this.outbox.park(key, { event, reason })
     this.observer?.refused(event)
     this.finish(key, event, Object.assign(new Error(reason), { unverified }))
@@ -231,7 +226,6 @@ export class PrimetimeClient {
     this.resends.delete(key)
   }
 
-  // Leaves another page's event in the storage, since that page may have its token.
   spare(key, reason) {
     const { own, events, spared } = this.outbox
     if (own.has(key) || key < events + newId(Date.now() - SPARED_MS)) return false
@@ -241,7 +235,6 @@ export class PrimetimeClient {
     return true
   }
 
-  // The event is sent again with a new token. Other events do not wait for it.
   resend(key, event, reason, why) {
     const tries = this.resends.get(key)?.tries ?? 0
     const abandon = () => this.spare(key, reason) || this.park(key, event, reason, why)
@@ -252,7 +245,6 @@ export class PrimetimeClient {
     this.stale = reason
   }
 
-  // performance.now() stops while a phone sleeps.
   leftMs() {
     return 1000 * /^v1\.(\d+)/.exec(this.pass)?.[1] - Date.now() - this.skewMs
   }
@@ -264,7 +256,6 @@ export class PrimetimeClient {
     if (missing || this.leftMs() < Math.min(RENEW_MS, Date.now() - this.askedMs)) this.fetchToken().catch(() => {})
   }
 
-  // One call at a time, unless it has timed out.
   async fetchToken() {
     if (typeof this.token !== "function") return (this.pass = this.token)
     if (this.asking && Math.abs(Date.now() - this.askedMs) < this.timeoutMs) return this.asking
@@ -278,7 +269,6 @@ export class PrimetimeClient {
       .finally(() => (this.asking = null)))
   }
 
-  // An error page is a failed call. Any single word passes, since a gateway may check tokens of its own.
   useToken(pass) {
     if (/[\s<{"]/.test(pass)) throw new Error(`the token is malformed: ${pass.slice(0, 30)}`)
     if (pass && this.pass === "") this.outbox.spared.clear()
@@ -293,7 +283,6 @@ export class PrimetimeClient {
     if (this.idle) this.wake?.()
   }
 
-  // Events that failed alone are sent last, and alone again.
   batch(shared) {
     const has = (key) => this.stubborn.has(key) || (this.stale && this.resends.has(key))
     const batch = this.outbox.next(this.most, shared, { has })
@@ -307,8 +296,7 @@ export class PrimetimeClient {
     return []
   }
 
-  // Only votes are sent again: other events count without a token, and would count twice.
-  acknowledged(batch, { verified }) {
+  acknowledged(batch, { verified, receivedMs }) {
     const [digits, why] = verified.split(" ")
     const reason = `the vote is unverified and does not count (token: ${why})`
     if (why && why !== "stray" && why !== "none") this.pass &&= null
@@ -320,6 +308,10 @@ export class PrimetimeClient {
         }
         if (this.spare(key, reason)) continue
         this.uncounted = reason
+        this.outbox.note(key, () => ({ refusal: "unverified" }))
+      } else {
+        const latestMs = receivedMs || Date.now() + this.skewMs + 1000
+        this.outbox.note(key, (vote) => ({ receivedMs: Math.min(latestMs, vote.receivedMs ?? latestMs) }))
       }
       this.outbox.settle(key, event)
       this.observer?.acknowledged(event)
@@ -333,7 +325,6 @@ export class PrimetimeClient {
     return 0
   }
 
-  // The next batch is smaller after a time-out or a 429, and after repeated failures, which one event may cause.
   failed(batch, { status, said, retryAfterMs, timedOut }) {
     this.observer?.failed()
     const reason = status ? `${status} ${said}` : said
@@ -351,12 +342,10 @@ export class PrimetimeClient {
     return othersPass ? 0 : this.pause(reason, retryAfterMs)
   }
 
-  // Whether an event fails again while others are acknowledged.
   othersPass(key) {
     return this.stubborn.has(key) && !this.failures
   }
 
-  // No content type, since that would cost a preflight.
   async post(batch) {
     const tries = batch.length === 1 ? (this.stubborn.get(batch[0].key)?.tries ?? 0) : 0
     const patienceMs = this.timeoutMs * Math.min(8, (this.connected ? 1 : CONNECTING) * 2 ** tries)
@@ -369,6 +358,7 @@ export class PrimetimeClient {
     try {
       if (this.pass === null || (this.pass === "" && this.nextAskMs <= performance.now())) await Promise.race([this.fetchToken(), over])
       asked = this.urls[0]
+      const copies = this.outbox.countCopies(batch, 1)
       let answer = await fetch(this.address(), request)
       // A redirect may have made a GET of it.
       if (answer.redirected && answer.status === 204) answer = await fetch(answer.url, { ...request, redirect: "error" })
@@ -376,7 +366,9 @@ export class PrimetimeClient {
       this.connected = true
       if (answer.status === 204) this.skewMs = Date.parse(answer.headers.get("Date")) - Date.now() || 0
       const verified = answer.headers.get("Primetime-Verified") ?? ""
-      return { status: answer.status, said, verified, retryAfterMs: 1000 * Number(answer.headers.get("Retry-After")) || 0 }
+      const receivedMs = Number(answer.headers.get("Primetime-Received"))
+      if (receivedMs || (answer.status >= 400 && answer.status < 500)) this.outbox.countCopies(batch, -copies)
+      return { status: answer.status, said, verified, receivedMs, retryAfterMs: 1000 * Number(answer.headers.get("Retry-After")) || 0 }
     } catch (error) {
       this.connected = false
       const timedOut = patience.signal.aborted
@@ -387,12 +379,10 @@ export class PrimetimeClient {
     }
   }
 
-  // A header would cost a preflight, and a beacon has none.
   address() {
     return this.urls[0] + (this.pass ? `?t=${encodeURIComponent(this.pass)}` : "")
   }
 
-  // How long to wait before the next request, which goes to the next collector.
   pause(reason, retryAfterMs = 0) {
     this.failure = reason
     this.urls.push(this.urls.shift())
@@ -410,7 +400,6 @@ export class PrimetimeClient {
     })
   }
 
-  // A beacon has no answer, so its events stay in the storage for the next page.
   sendBeforeTheEnd() {
     const refused = new Map([...this.stubborn].filter(([, { until }]) => until)) // alone, while others got through
     const waiting = this.outbox.next(MAX_BATCH, true, refused)
@@ -418,7 +407,9 @@ export class PrimetimeClient {
     if (farewell === this.farewell) return // hidden first, closed now
     this.farewell = farewell
     for (let at = 0; at < waiting.length; at += this.most) {
-      if (!globalThis.navigator?.sendBeacon?.(this.address(), bodyOf(waiting.slice(at, at + this.most)))) return
+      const batch = waiting.slice(at, at + this.most)
+      if (!globalThis.navigator?.sendBeacon?.(this.address(), bodyOf(batch))) return
+      this.outbox.countCopies(batch, 1)
     }
   }
 }
@@ -430,6 +421,7 @@ class Outbox {
     this.events = `${prefix}:`
     this.aside = `${prefix}-parked:`
     this.votes = `${prefix}-vote:`
+    this.unrecorded = new Map()
     this.spared = new Set()
     this.own = new Map()
     this.left = null
@@ -489,11 +481,28 @@ class Outbox {
 
   park(key, refusal) {
     const text = JSON.stringify(refusal)
-    const id = key.slice(this.events.length), aside = this.free(this.aside + id, text)
-    this.attempt((storage) => storage.removeItem(this.votes + id))
+    const aside = this.free(this.aside + key.slice(this.events.length), text)
     if (this.attempt((storage) => storage.setItem(aside, text))) return this.settle(key, refusal.event)
     this.leave(key)
     this.refused.set(key, refusal) // the event stays where it is in the storage
+  }
+
+  countCopies(batch, copies) {
+    if (copies > 0 && globalThis.navigator?.onLine === false) return 0
+    for (const { key } of batch) this.note(key, (vote) => ({ unanswered: (vote.unanswered ?? 1) + copies }))
+    return copies
+  }
+
+  note(key, change) {
+    const [id] = key.slice(this.events.length).split("+")
+    let vote = this.unrecorded.get(id)
+    this.attempt(() => (vote ??= JSON.parse(this.read(this.votes + id))))
+    if (vote) this.record({ ...vote, ...change(vote) })
+  }
+
+  record(vote) {
+    if (this.attempt((storage) => storage.setItem(this.votes + vote.id, JSON.stringify(vote)))) this.unrecorded.delete(vote.id)
+    else this.unrecorded.set(vote.id, vote)
   }
 
   leave(key) {

@@ -13,6 +13,8 @@ export interface Poll {
   rehearsal?: boolean
   /** The round, from 1. Collectors before 0.5.0 omit it. */
   round?: number
+  /** The first round whose votes count. Below `round` if the opening was set back into an earlier one. Since 0.13.0. */
+  first_round?: number
   /** Grows with each correction of the window and each new round. Collectors before 0.5.0 omit it. */
   revision?: number
   /** Collectors before 0.7.0 omit it, which means 1. */
@@ -23,6 +25,8 @@ export interface Poll {
   votes: Record<string, number> | null
   /** The time since the collector's host has read this from the stores. */
   age_ms: number
+  /** The collector's time when it answered. Collectors before 0.13.0 omit it. */
+  now_ms?: number
 }
 
 export interface FollowOptions {

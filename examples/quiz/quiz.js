@@ -9,6 +9,8 @@ export const collectors = query.has("collector") ? query.getAll("collector") : [
 export const show = query.get("show") ?? "quiz-20261121"
 export const name = query.get("poll") ?? "room"
 
+export const isOpen = (poll) => ["open", "closing"].includes(poll.state) // the grace is for viewers whose picture is late
+
 export function follow({ onChoice, onPoll, ...options }) {
   followPoll(collectors, show, name, (poll) => (draw(poll, onChoice), onPoll?.(poll)), { allRounds: true, ...options })
 }
@@ -27,7 +29,7 @@ function draw(poll, onChoice) {
   }
   poll.choices.forEach(({ choice }, index) => {
     const button = list.children[index], share = total ? (100 * poll.votes[choice]) / total : 0
-    button.disabled = !["open", "closing"].includes(poll.state) // the grace is for viewers whose picture is late
+    button.disabled = !isOpen(poll)
     button.style.backgroundSize = `${share}% 100%`
     button.lastChild.textContent = total ? `${share.toFixed(1)} %` : ""
     button.classList.toggle("winner", poll.final && total > 0 && poll.votes[choice] === Math.max(...counts))

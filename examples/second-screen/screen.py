@@ -5,8 +5,13 @@ import hmac
 import http.client
 import json
 import os
+import secrets
+import sqlite3
+import time
 import unicodedata
 import urllib.request
+from contextlib import closing
+from pathlib import Path
 from urllib.parse import quote, urlencode
 
 import click
@@ -19,9 +24,13 @@ SHOW, COLLECTOR, WAREHOUSE = os.environ["SHOW"], os.environ["COLLECTOR_URL"], os
 TOKEN_KEY, AUDIENCE_TOKEN, LOGIN_KEY = os.environ["TOKEN_KEY"], os.environ["AUDIENCE_TOKEN"], os.environ["LOGIN_KEY"]
 QUIZ = {"poll": "final", "atMs": 20_000, "lastsMs": 90 * 60_000}
 CLIPS = {"backstage": "Backstage with the teams", "bloopers": "Last week's bloopers", "song": "The title song, live"}
+LOGIN_S = 12 * 3600
+# A signed cookie stays valid after a logout, so the app records those. Several web hosts need one database for that.
+LOGOUTS = Path.home() / "logouts.db"
 
 app = Flask(__name__)
 app.config.update(SECRET_KEY=os.environ["SESSION_KEY"], SESSION_COOKIE_SECURE=True, SESSION_COOKIE_SAMESITE="Lax")
+app.config.update(PERMANENT_SESSION_LIFETIME=LOGIN_S)  # Flask refuses any older cookie
 
 
 def viewer_name(typed: str) -> str:
@@ -31,12 +40,45 @@ def viewer_name(typed: str) -> str:
 
 
 def login_code(viewer: str) -> str:
-    """A password that is derived from the name, so that this example needs no database."""
+    """A password that is derived from the name, so that this example needs no table of viewers."""
     return base64.b32encode(hmac.digest(LOGIN_KEY.encode(), viewer.encode(), "sha256")).decode().lower()[:12]
 
 
+def open_logouts() -> closing[sqlite3.Connection]:
+    database = sqlite3.connect(LOGOUTS, isolation_level=None)
+    database.execute("create table if not exists logouts (login primary key, at_s)")
+    return closing(database)
+
+
 def current_viewer() -> str:
-    return str(session.get("viewer") or abort(401))
+    """Empty if nobody is logged in."""
+    if "login" not in session:
+        return ""
+    with open_logouts() as database:
+        has_ended = database.execute("select 1 from logouts where login = ?", [session["login"]]).fetchone()
+    return "" if has_ended else str(session["viewer"])
+
+
+def viewer_of_page() -> str:
+    """A page names its viewer, because another tab may have logged in somebody else."""
+    viewer = current_viewer()
+    if not viewer or request.args.get("viewer") != viewer:
+        abort(401)
+    return viewer
+
+
+def change_viewer(viewer: str) -> Response:
+    """End the present login, and begin one for `viewer` unless that is empty."""
+    if "login" in session:
+        with open_logouts() as database:
+            database.execute("delete from logouts where at_s < ?", [time.time() - LOGIN_S])
+            database.execute("insert or ignore into logouts values (?, ?)", [session["login"], time.time()])
+    session.clear()
+    if viewer:
+        session.update(viewer=viewer, login=secrets.token_urlsafe())
+    response = redirect("/", 303)
+    response.set_cookie("viewer", quote(viewer), secure=True, samesite="Lax")  # for static/session.js
+    return response
 
 
 @app.cli.command()
@@ -48,42 +90,46 @@ def invite(names: tuple[str, ...], url: str | None) -> None:
         if not (viewer := viewer_name(name)):
             raise click.BadParameter(f"a viewer cannot be called {name!r}")
         code = login_code(viewer)
-        link = f" {url.rstrip('/')}/#{urlencode({'name': viewer, 'code': code})}" if url else ""
+        link = f" {url.rstrip('/')}/login#{urlencode({'name': viewer, 'code': code})}" if url else ""
         click.echo(f"{viewer}: {code}{link}")
 
 
 @app.get("/")
 def page() -> str:
-    if "viewer" not in session:
+    if not (viewer := current_viewer()):
         return render_template("login.html")
-    settings = {"user": current_viewer(), "show": SHOW, "collector": COLLECTOR, **QUIZ}
+    settings = {"user": viewer, "show": SHOW, "collector": COLLECTOR, **QUIZ}
     return render_template("page.html", settings=settings, clips=CLIPS)
 
 
-@app.post("/")
+@app.get("/login")
+def login_page() -> str:
+    """Has the form even while somebody is logged in, because an invitation may be for another viewer."""
+    return render_template("login.html", viewer=current_viewer())
+
+
+@app.post("/login")
 def log_in() -> ResponseReturnValue:
     viewer, code = viewer_name(request.form["name"]), request.form["code"].strip().lower()
     if not (viewer and hmac.compare_digest(code.encode(), login_code(viewer).encode())):
-        return render_template("login.html", is_refused=True), 403
-    session["viewer"] = viewer
-    return redirect("/", 303)
+        return render_template("login.html", viewer=current_viewer(), is_refused=True), 403
+    return change_viewer(viewer)
 
 
 @app.post("/logout")
 def log_out() -> ResponseReturnValue:
-    session.clear()
-    return redirect("/", 303)
+    return change_viewer("")
 
 
 @app.get("/token")
 def token() -> ResponseReturnValue:
-    return viewer_token(TOKEN_KEY, SHOW, current_viewer()), {"Content-Type": "text/plain"}
+    return viewer_token(TOKEN_KEY, SHOW, viewer_of_page()), {"Content-Type": "text/plain"}
 
 
 @app.get("/suggestions")
 def suggestions() -> ResponseReturnValue:
     """Only known clips are passed on, because a friend's phone can name any item."""
-    url = f"{WAREHOUSE}/viewers/{quote(current_viewer(), safe='')}"
+    url = f"{WAREHOUSE}/viewers/{quote(viewer_of_page(), safe='')}"
     asked = urllib.request.Request(url, headers={"Authorization": f"Bearer {AUDIENCE_TOKEN}"})
     try:
         with urllib.request.urlopen(asked, timeout=2) as answer:

@@ -26,6 +26,7 @@ class Connection(http.client.HTTPConnection):
             self.default_port = http.client.HTTPS_PORT
         super().__init__(host, port, timeout)
         self._tls = context
+        self.received_ms = 0  # the collector's time of the last events that were accepted
 
     def connect(self) -> None:
         self.sock = connections.connect((self.host, self.port), self.timeout)
@@ -36,6 +37,8 @@ class Connection(http.client.HTTPConnection):
         """Send a JSON list of events. Returns the status, which is 204 if they were accepted, and the answer's text."""
         self.request("POST", "/events", body, {"Content-Type": "application/json", **headers})
         response = self.getresponse()
+        received = response.getheader("Primetime-Received", "")
+        self.received_ms = int(received) if received.isdecimal() else 0
         return response.status, response.read(_MAX_ANSWER).decode(errors="replace").strip()
 
 

@@ -204,7 +204,7 @@ def test_forged_events_change_neither_result_nor_suggestion(walk: Walk) -> None:
     assert "song" not in printed
     assert_shown(PAGE, printed, "backstage")
     walk.phone.wait_for_text("state", "Final result")
-    assert walk.phone.text("choices") == "Team Berlin Your vote · 100.0 % Team Hamburg 0.0 %"
+    assert walk.phone.text("choices") == "Team Berlin Your vote here · 100.0 % Team Hamburg 0.0 %"
     walk.phone.tap("Show my suggestions")
     walk.phone.wait_for_text("suggestions", CLIP)
     walk.phone.save_screenshot("result")

@@ -10,15 +10,14 @@ from urllib.parse import urlsplit
 import pytest
 import requests
 
-from primetime.core.event import ulid
 from primetime.inventory.live import live
-from primetime.shows.stage.cue_script import now_ms
 from primetime.shows.stage.director import Director
 from primetime.topology import load
 from primetime.workflows.control.cluster_control import ClusterControl
 from primetime.workflows.control.session_state import StateFile
 from tests.conftest import Demo
 from tests.support.hosts.live_page import GOAL, ask, by_hand, looking, played
+from tests.support.polls import phone_vote
 from tests.support.waiting import stretch, wait_for
 
 pytestmark = pytest.mark.release
@@ -44,11 +43,8 @@ class Phone:
 
     def vote(self) -> str:
         poll = self.poll()
-        vote = {"id": ulid(now_ms(), len(self.answers)), "user": "phone-00000001", "choice": poll["choices"][0]}
-        vote |= {"poll": poll["poll"], "pos_ms": poll["pos_ms"]}
-        answer = requests.post(
-            f"{self._origin}/votes", json=vote, headers={"Origin": self._origin}, timeout=stretch(20)
-        )
+        vote = phone_vote(1, poll["choices"][0]["choice"], poll["poll"])
+        answer = requests.post(f"{self._origin}/events", vote, headers={"Origin": self._origin}, timeout=stretch(20))
         self.answers.append(f"{answer.status_code} {answer.text}".strip())
         return self.answers[-1]
 

@@ -21,6 +21,7 @@ from primetime.shows.ledger.shipped import check_shipped
 from primetime.shows.polls import doubts, lifecycle, results
 from primetime.shows.polls.clocks import Clocks
 from primetime.shows.polls.stores import Stores
+from primetime.shows.stage.phone_votes import START_MS
 from tests.support.ledger_checks import surveying
 from tests.support.shipping import RECEIVED_MS, SHOW, MemoryHbase
 
@@ -35,6 +36,11 @@ def ballot(user, choice, pos_ms=1000, poll="final", show=SHOW, **data):
     if user is None:
         del fields["user"]
     return json.dumps({**fields, "data": {"poll": poll, "choice": choice, **data}}).encode()
+
+
+def phone_vote(phone, choice="a", poll="final"):
+    """The request of the live page's phone with this number."""
+    return b"[%b]" % ballot(f"phone-{phone:08d}", choice, START_MS, poll)
 
 
 def clock_at(at_ms, **off_ms):

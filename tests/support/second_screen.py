@@ -1,13 +1,43 @@
 """A viewer's phone with the page of examples/second-screen."""
 
 import os
+import runpy
+import shutil
 from dataclasses import dataclass
 from typing import Any
 
+from bench.ports import free_port
+from primetime.core.paths import REPO
 from tests.support.microphone import DEADLINE_S
+from tests.support.shipping import SHOW
 from tests.support.waiting import TIMEOUT_S, wait_for
 
 _VISIBLE_TEXT = "const found = document.getElementById(arguments[0]); return found?.offsetParent ? found.innerText : ''"
+_FITS = """
+const { top, bottom } = document.getElementById(arguments[0]).getBoundingClientRect()
+return top >= 0 && bottom <= innerHeight + 1 && document.documentElement.scrollWidth <= innerWidth
+"""
+
+
+def load_app(folder, patch, collector_url=""):
+    """The names of the app's module. Its warehouse is down."""
+    app = shutil.copytree(REPO / "examples/second-screen", folder / "app")
+    shutil.copytree(REPO / "clients/javascript", app / "static", dirs_exist_ok=True)
+    patch.syspath_prepend(REPO / "clients/python")
+    variables = {"SHOW": SHOW, "COLLECTOR_URL": collector_url, "WAREHOUSE_URL": f"http://127.0.0.1:{free_port()}"}
+    variables |= {"TOKEN_KEY": "first", "AUDIENCE_TOKEN": "a", "LOGIN_KEY": "l", "SESSION_KEY": "s"}
+    with patch.context() as environment:
+        for name, text in (variables | {"HOME": str(folder)}).items():
+            environment.setenv(name, text)
+        return runpy.run_path(str(app / "screen.py"))
+
+
+def assert_fits(browser: Any, element: str, screenshot: str) -> None:
+    """The element is in view, and the page is no wider than the screen."""
+    wait_for(lambda: not browser.execute_script("return document.getAnimations().length"), "the bars")
+    if folder := os.environ.get("STAGE_SCREENSHOTS"):
+        browser.save_screenshot(f"{folder}/{screenshot}.png")
+    assert browser.execute_script(_FITS, element)
 
 
 @dataclass(frozen=True)

@@ -30,7 +30,7 @@ from primetime.shows.stage.poll_actions import with_poll_actions
 from primetime.workflows.control.session_state import announce_reset
 from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
-from tests.support.polls import Operator, order
+from tests.support.polls import Operator, order, phone_vote
 from tests.support.servers.redis_server import RedisServer
 from tests.support.servers.stage import FakeCluster, FakeReadings, stage
 from tests.support.shipping import SHOW
@@ -222,9 +222,8 @@ class Meeting:
 
     def vote_by_phone(self, choice="a"):
         """A new phone votes through the page. Returns the status."""
-        vote = {"id": ulid(now_ms(), next(_numbers)), "user": f"phone-{next(_numbers):08d}", "choice": choice}
-        body = json.dumps(vote | {"poll": "final", "pos_ms": START_MS}).encode()
-        return self.page.invoke("POST", "/votes", body, origin=f"http://127.0.0.1:{self.page.port}")[0]
+        body = phone_vote(next(_numbers), choice)
+        return self.page.invoke("POST", "/events", body, origin=f"http://127.0.0.1:{self.page.port}")[0]
 
     def rounds(self):
         """The poll's rounds by the cluster's records."""

@@ -18,6 +18,7 @@ import http.client
 import io
 import itertools
 import json
+import math
 import os
 import random
 import re
@@ -49,6 +50,9 @@ VOTES_KEPT_MS = 30 * 86_400_000  # how long the outbox knows a viewer's places
 REFUSED = (400, 413)  # it is the events' fault: sending the same again cannot help. Everything else is tried again.
 POLL_STATES = ("unopened", "open", "closing", "closed", "final")
 OLD_POLL_MS = 5000  # an older answer means that this collector has lost its stores
+FRESH_POLL_MS = 5000  # for so long, an answer shows that the poll is open
+HOLDING = ("waiting", "saved", "unknown")  # the states of votes that take a place
+URGENCY = ("waiting", "unknown", "late", "unverified", "refused", "saved", "early")
 ALPHABET = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 
 
@@ -66,6 +70,23 @@ class Parked(NamedTuple):
     reason: str
 
 
+class Vote(NamedTuple):
+    """One of a viewer's votes. docs/develop/clients.md explains each `state`."""
+
+    id: str
+    place: int
+    choice: str
+    state: str
+
+
+class VoteStatus(NamedTuple):
+    """What a program tells the viewer."""
+
+    vote: Vote | None  # the last one, unless another place has one in trouble
+    instead: str | None  # the choice of the earlier vote that counts if `vote` does not
+    counted: list[str | None]  # the choice that is known to count in each place
+
+
 class _Answer(NamedTuple):
     """What a collector said; status 0 when there was no answer."""
 
@@ -75,6 +96,14 @@ class _Answer(NamedTuple):
     timed_out: bool = False
     date: str = ""  # the header
     verified: str = ""  # the header Primetime-Verified
+    received_ms: int = 0  # the header Primetime-Received
+    is_unsent: bool = False  # there was no connection
+    is_repeat: bool = False  # the same request has just got no answer
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether it shows when the events were stored, or that they were not. After a 503, they may be."""
+        return not self.is_repeat and (self.is_unsent or self.received_ms > 0 or 400 <= self.status < 500)
 
     @property
     def reason(self) -> str:
@@ -109,6 +138,22 @@ class _Vote(NamedTuple):
     pos_ms: int
     round: int
     opened_ms: int
+
+
+class _Outcome(NamedTuple):
+    """A row of the outbox's table `outcomes`. The defaults are for a vote that has none."""
+
+    revision: int | None = None  # of the poll, when the vote was cast
+    names_round: bool = True
+    unanswered: int = 1  # copies that may have arrived at an unknown time
+    received_ms: int | None = None  # of the first verified copy with an answer
+    refusal: str | None = None
+
+
+class _Record(NamedTuple):
+    vote: _Vote
+    outcome: _Outcome
+    is_waiting: bool
 
 
 class Client:
@@ -214,17 +259,27 @@ class Client:
                 if poll.get("votes_per_viewer", 1) > 1:
                     data["place"] = vote.place
                 # A vote that waits must not count in a later round. A final answer may be old: follow_poll ends there.
-                if poll.get("round") and not poll.get("final"):
+                names_round = bool(poll.get("round")) and not poll.get("final")
+                if names_round:
                     data["poll_round"] = poll["round"]
                 event = {"id": vote.id, "show": vote.show, "pos_ms": vote.pos_ms, "user": user, "type": "vote"}
                 encoded = _encoded({**event, "data": data})
-                self._outbox.add_vote(vote, encoded)
+                self._outbox.add_vote(vote, _Outcome(poll.get("revision", 0), names_round, unanswered=0), encoded)
             return self._watch(vote.id, encoded)
 
-    def choices(self, poll: Mapping[str, Any], user: str) -> list[str | None]:
-        """The viewer's choice in each place, or None for a free one. Votes on their way are included."""
+    def votes(self, poll: Mapping[str, Any], user: str) -> list[Vote]:
+        """The viewer's votes in this outbox, oldest first. A corrected time or a new round can change any state."""
         self._restart_after_fork()
-        return _places(poll, self._outbox.votes(poll, user))
+        return _judge_together(_judge_alone(poll, self._outbox.votes(poll, user)))
+
+    def vote_status(self, poll: Mapping[str, Any], user: str) -> VoteStatus:
+        """What has become of the viewer's last vote, and which choices count."""
+        self._restart_after_fork()
+        return _status(poll, _judge_alone(poll, self._outbox.votes(poll, user)))
+
+    def choices(self, poll: Mapping[str, Any], user: str) -> list[str | None]:
+        """The viewer's choice in each place, or None for a free one. Votes that may still count are included."""
+        return _by_place(poll, self.votes(poll, user), HOLDING)
 
     def votes_left(self, poll: Mapping[str, Any], user: str) -> int:
         """The number of the viewer's free places."""
@@ -363,7 +418,7 @@ class Client:
         ids = [event_id for event_id, _ in batch]
         answer = self._post(batch)
         if answer.status == 204:
-            return self._acknowledged(self._hold_unverified(batch, answer.verified))
+            return self._acknowledged(self._hold_unverified(batch, answer))
         if answer.status == 401:
             return self._unauthorized(answer)
         if answer.status not in REFUSED:
@@ -394,18 +449,21 @@ class Client:
         return self._pause(answer.reason, answer.retry_after_s)
 
     def _park(self, event_id: str, event: bytes, error: ValueError) -> None:
+        self._outbox.note_refusal(event_id, event, "unverified" if isinstance(error, Unverified) else "refused")
         self._outbox.park(Parked(event_id, event, str(error)))
         self._resolve(event_id, error)
 
-    def _hold_unverified(self, batch: list[tuple[str, bytes]], verified: str) -> list[str]:
+    def _hold_unverified(self, batch: list[tuple[str, bytes]], answer: _Answer) -> list[str]:
         """Keep or park the unverified votes of an acknowledged batch. Returns the ids of the other events."""
-        digits, _, why = verified.partition(" ")
+        digits, _, why = answer.verified.partition(" ")
+        verified = []
         reason, done = f"the vote is unverified and does not count (token: {why})", []
         if self._pass and why not in ("", "stray"):  # after "stray", the token is still good for other events
             self._pass = None
         for place, (event_id, event) in enumerate(batch):
             if digits[place : place + 1] != "0" or json.loads(event).get("type") != "vote":
                 done.append(event_id)
+                verified.append((event_id, event))
             elif self._token:
                 self._resend(event_id, event, Unverified(reason))
             else:
@@ -414,6 +472,9 @@ class Client:
                     self._stubborn.pop(event_id, None)
                 else:
                     done.append(event_id)
+                    self._outbox.note_refusal(event_id, event, "unverified")
+        latest_ms = time.time_ns() // 1_000_000 + round(1000 * (self._skew_s or 0)) + 1000  # by the header Date
+        self._outbox.note_receipt(verified, answer.received_ms or latest_ms)
         return done
 
     def _resend(self, event_id: str, event: bytes, error: ValueError) -> None:
@@ -488,7 +549,10 @@ class Client:
         if self._token and (self._pass is None or (self._pass == "" and self._next_ask_s <= time.monotonic())):
             self._wait_for_token(self._token)
         body = b"[" + b",".join([event for _, event in batch]) + b"]"
+        self._outbox.note_copies(batch, 1)
         answer = self._lines[0].post(body, patience_s, self._pass or "")
+        if answer.is_certain:
+            self._outbox.note_copies(batch, -1)
         if answer.status == 204 and (date := email.utils.parsedate_tz(answer.date)):
             self._skew_s = email.utils.mktime_tz(date) - time.time()
         return answer
@@ -565,21 +629,87 @@ class Client:
         return min(retry_after_s, LAST_PAUSE_S) + _pause_s(self._failures)
 
 
-def _opening(poll: Mapping[str, Any]) -> tuple[int, int]:
-    """The round, and when it opened. An opening voids the votes before it, even if its time was already announced."""
-    return poll.get("round", 1), 0 if poll.get("state") == "unopened" else poll.get("opened_ms") or 0
+def _judge_alone(poll: Mapping[str, Any], records: list[_Record]) -> list[Vote]:
+    """Each vote with the state that it would have without later ones. The browser client has the same rules."""
+    current = [record for record in records if not _is_from_before_reset(poll, record)]
+    return [Vote(each.vote.id, each.vote.place, each.vote.choice, _state_of(poll, each)) for each in current]
 
 
-def _places(poll: Mapping[str, Any], votes: list[_Vote]) -> list[str | None]:
-    round_, opened_ms = _opening(poll)
-    latest = {vote.place: vote.choice for vote in votes if vote.round >= round_ and vote.opened_ms >= opened_ms}
+def _judge_together(alone: list[Vote]) -> list[Vote]:
+    later: dict[int, set[str]] = {}  # place → the states of its later votes
+    votes = []
+    for vote in reversed(alone):
+        states = later.setdefault(vote.place, set())
+        votes.append(vote._replace(state=_state_beside(vote.state, states)))
+        states.add(vote.state)
+    return votes[::-1]
+
+
+def _status(poll: Mapping[str, Any], alone: list[Vote]) -> VoteStatus:
+    last_in_place = {vote.place: vote for vote in alone}
+    latest_first = sorted(last_in_place.values(), reverse=True)
+    vote = min(latest_first, key=lambda each: URGENCY.index(each.state), default=None)
+    instead = None
+    if vote and vote.state != "saved":
+        earlier = [each for each in alone if each.place == vote.place and each.id < vote.id]
+        rivals = [each for each in earlier if each.state in ("saved", "unknown")]
+        instead = rivals[-1].choice if rivals and rivals[-1].state == "saved" else None
+    return VoteStatus(vote, instead, _by_place(poll, _judge_together(alone), ["saved"]))
+
+
+def _is_from_before_reset(poll: Mapping[str, Any], record: _Record) -> bool:
+    """Only a new revision can move an opening to a later time, or take it away. Otherwise the poll is a new one."""
+    seen_ms = record.vote.opened_ms
+    revision = record.outcome.revision
+    if not seen_ms or revision is None or poll.get("revision", math.inf) > revision:
+        return False
+    return bool((poll.get("opened_ms") or math.inf) > seen_ms)
+
+
+def _state_of(poll: Mapping[str, Any], record: _Record) -> str:
+    """A vote's state on its own. A copy that got no answer may have arrived at any earlier time."""
+    vote, outcome, is_waiting = record
+    opened_ms = poll.get("opened_ms") or 0
+    is_late = (outcome.received_ms or 0) >= (poll.get("closed_ms") or math.inf)
+    is_cast_before_opening = vote.opened_ms < opened_ms
+    if outcome.names_round and vote.round < poll.get("first_round", poll.get("round", 1)):
+        return "late" if is_late else "early"
+    if outcome.received_ms:
+        if outcome.received_ms < opened_ms:
+            return "early"
+        if is_late:
+            return "unknown" if outcome.unanswered else "late"
+        if outcome.unanswered and is_cast_before_opening and poll.get("round", 1) > 1:
+            return "unknown"  # it belongs to the round of its first copy
+        may_have_closed = outcome.received_ms > poll.get("now_ms", math.inf) + FRESH_POLL_MS
+        return "waiting" if may_have_closed and not poll.get("final") else "saved"
+    if outcome.refusal:
+        return "unknown" if outcome.refusal == "unverified" and outcome.unanswered else outcome.refusal
+    if is_waiting:
+        return "unknown" if outcome.unanswered and poll.get("state") in ("closed", "final") else "waiting"
+    return "early" if is_cast_before_opening else "unknown"  # the event is gone, and no answer was noted
+
+
+def _state_beside(state: str, later: set[str]) -> str:
+    """A vote's state, given those of the later votes in its place."""
+    if state in HOLDING and "saved" in later:
+        return "replaced"
+    return "unknown" if state == "saved" and "unknown" in later else state
+
+
+def _by_place(poll: Mapping[str, Any], votes: list[Vote], states: Collection[str]) -> list[str | None]:
+    """For each place, the choice of its last vote in one of these states."""
+    latest = {vote.place: vote.choice for vote in votes if vote.state in states}
     return [latest.get(index + 1) for index in range(poll.get("votes_per_viewer", 1))]
 
 
 def _next_vote(
-    poll: Mapping[str, Any], votes: list[_Vote], user: str, choice: object, place: int | None, pos_ms: float
+    poll: Mapping[str, Any], records: list[_Record], user: str, choice: object, place: int | None, pos_ms: float
 ) -> _Vote:
-    taken, offered = _places(poll, votes), [each["choice"] for each in poll.get("choices", ())]
+    taken = _by_place(poll, _judge_alone(poll, records), HOLDING)
+    offered = [each["choice"] for each in poll.get("choices", ())]
+    accepted = [record.vote for record in records if not record.outcome.refusal]
+    round_ = poll.get("round", 1)
     if not user or not isinstance(user, str):
         raise ValueError("a vote needs the viewer's name, as a string")
     if choice is None or (offered and str(choice) not in offered):
@@ -587,16 +717,17 @@ def _next_vote(
     if place is None:
         if len(taken) > 1 and None not in taken:
             raise ValueError(f"all {len(taken)} votes are used: pass the place of the one to change")
-        # After a corrected opening, a vote in a free place may still count. So the place used last is taken last.
-        used = {vote.place: vote.id for vote in votes if vote.round == poll.get("round", 1) and vote.opened_ms}
+        # Another correction of the opening can let an early vote count again. So the place used last is taken last.
+        used = {vote.place: vote.id for vote in accepted if vote.round == round_ and vote.opened_ms}
         free = [number for number, held in enumerate(taken, 1) if held is None]
         place = min(free or [1], key=lambda number: used.get(number, ""))
     elif type(place) is not int or not 1 <= place <= len(taken):
         raise ValueError(f"the place must be a number from 1 to {len(taken)}, not {place!r}")
-    replaced = [vote for vote in votes if vote.place == place]
-    event_id = _id_after(replaced[-1].id) if replaced else new_id()
+    replaced = [vote for vote in accepted if vote.place == place]
+    event_id = _id_after(records[-1].vote.id) if records else new_id()
     pos_ms = max([round(pos_ms), *(vote.pos_ms for vote in replaced)])
-    return _Vote(event_id, poll["show"], str(poll["poll"]), user, place, str(choice), pos_ms, *_opening(poll))
+    opened_ms = 0 if poll.get("state") == "unopened" else poll.get("opened_ms") or 0
+    return _Vote(event_id, poll["show"], str(poll["poll"]), user, place, str(choice), pos_ms, round_, opened_ms)
 
 
 def follow_poll(
@@ -645,18 +776,22 @@ class _Line:
         self._url, self._timeout_s = url, timeout_s
         self._http: http.client.HTTPConnection | None = None
         self._ended = False
+        self._has_sent = False  # whether the present request may have left
 
     def post(self, body: bytes, patience_s: float, token: str = "") -> _Answer:
         """An answer within a few times `patience_s`, however slowly it comes."""
         kept = self._http is not None
+        self._has_sent = False
         try:
             return self._ask(body, patience_s, {"Authorization": f"Bearer {token}"} if token else {})
         except Exception as error:  # addresses, proxies and answers may be wrong in more ways than are listed
             self._forget()
             if kept and not self._ended and isinstance(error, (ConnectionError, http.client.BadStatusLine)):
-                return self.post(body, patience_s, token)  # it was closed while nothing was sent
+                # Most likely, it was closed while nothing was sent.
+                return self.post(body, patience_s, token)._replace(is_repeat=True)
             timed_out = isinstance(error, (TimeoutError, socket.timeout))
-            return _Answer(0, f"no answer from {self._url}: {str(error) or repr(error)}", timed_out=timed_out)
+            said = f"no answer from {self._url}: {str(error) or repr(error)}"
+            return _Answer(0, said, timed_out=timed_out, is_unsent=not self._has_sent)
 
     def end(self) -> None:
         """End what is under way in another thread."""
@@ -676,6 +811,7 @@ class _Line:
             self._http.connect()
         assert self._http.sock
         self._http.sock.settimeout(patience_s)
+        self._has_sent = True
         self._http.request("POST", self._target, body, {**self._headers, **headers})
         with self._http.getresponse() as answer:
             said = answer.read(1000).decode(errors="replace").strip()
@@ -686,7 +822,9 @@ class _Line:
             seconds = float(after) if re.fullmatch("[0-9]{1,9}", after) else 0.0
             said += f" (it leads to {where})" if where else ""
             date, verified = (answer.headers.get(name, "") for name in ("Date", "Primetime-Verified"))
-            return _Answer(answer.status, said, seconds, date=date, verified=verified)
+            received = answer.headers.get("Primetime-Received", "")
+            received_ms = int(received) if re.fullmatch("[0-9]{1,15}", received) else 0
+            return _Answer(answer.status, said, seconds, date=date, verified=verified, received_ms=received_ms)
 
 
 def _connection(url: str, timeout_s: float) -> tuple[http.client.HTTPConnection, str, dict[str, str]]:
@@ -807,8 +945,8 @@ if hasattr(os, "register_at_fork"):
 _VOTES_TABLE = (
     f"create table if not exists votes ({', '.join(_Vote._fields)}, primary key (id)) without rowid",
     "create index if not exists votes_by_user on votes (user, show, poll)",
-    "create trigger if not exists free_place after update of refused on events"
-    " begin delete from votes where id = new.id; end",
+    f"create table if not exists outcomes (id, {', '.join(_Outcome._fields)}, primary key (id)) without rowid",
+    "drop trigger if exists free_place",  # with which earlier versions forget a parked vote
 )
 
 
@@ -828,6 +966,7 @@ class _Outbox:
         self._next_look_s = 0.0
         self._settled: set[str] = set()  # acknowledged, and not removed yet
         self._refused: dict[str, Parked] = {}  # parked, and not written yet
+        self._notes: list[tuple[list[str], str, Sequence[Any]]] = []  # changes of outcomes that are not written yet
         self._trouble: str | None = None
         self._do(
             "create table if not exists events"
@@ -926,19 +1065,61 @@ class _Outbox:
                     self._do("rollback")
                 raise
 
-    def votes(self, poll: Mapping[str, Any], user: str) -> list[_Vote]:
-        """A viewer's votes in a poll, oldest first."""
-        if not self._do("select 1 from sqlite_master where name = 'votes'"):
-            return []
-        query = "select * from votes where user = ? and show = ? and poll = ? order by id"
-        return [_Vote(*row) for row in self._do(query, (user, poll["show"], str(poll["poll"])))]
+    def _has_votes(self) -> bool:
+        """Whether `vote` was ever called. If an earlier version did that, a table is still missing."""
+        tables = self._do("select 1 from sqlite_master where name in ('votes', 'outcomes')")
+        for statement in _VOTES_TABLE if len(tables) == 1 else ():
+            self._do(statement)
+        return bool(tables)
 
-    def add_vote(self, vote: _Vote, event: bytes) -> None:
-        # A few at a time, or the first vote of a show would wait until all those of an old one are deleted.
-        expired = "select id from votes where id < ? limit 100"
-        self._do(f"delete from votes where id in ({expired})", (_id_before(VOTES_KEPT_MS),))
-        self._do(f"insert into votes values ({','.join('?' * len(vote))})", vote)
+    def votes(self, poll: Mapping[str, Any], user: str) -> list[_Record]:
+        """A viewer's votes in a poll, oldest first."""
+        query = (
+            "select votes.*, outcomes.*, events.id is not null and events.refused is null from votes"
+            " left join outcomes on outcomes.id = votes.id left join events on events.id = votes.id"
+            " where user = ? and show = ? and poll = ? order by votes.id"
+        )
+        with self._lock:
+            rows = self._do(query, (user, poll["show"], str(poll["poll"]))) if self._has_votes() else []
+        records = []
+        for *columns, is_waiting in rows:
+            vote = _Vote(*columns[: len(_Vote._fields)])
+            noted_id, *noted = columns[len(_Vote._fields) :]
+            records.append(_Record(vote, _Outcome(*noted) if noted_id else _Outcome(), bool(is_waiting)))
+        return records
+
+    def add_vote(self, vote: _Vote, outcome: _Outcome, event: bytes) -> None:
+        for table, row in (("votes", vote), ("outcomes", (vote.id, *outcome))):
+            # A few at a time, or the first vote of a show would wait until all those of an old one are deleted.
+            expired = f"select id from {table} where id < ? limit 100"
+            self._do(f"delete from {table} where id in ({expired})", (_id_before(VOTES_KEPT_MS),))
+            self._do(f"insert into {table} values ({','.join('?' * len(row))})", row)
         self._do("insert into events (id, event) values (?, ?)", (vote.id, event))
+
+    def note_copies(self, batch: list[tuple[str, bytes]], copies: int) -> None:
+        """Count a copy as unanswered before it leaves, since the process may end before the answer."""
+        self._note(batch, "unanswered = unanswered + ?", [copies])
+
+    def note_receipt(self, batch: list[tuple[str, bytes]], received_ms: int) -> None:
+        self._note(batch, "received_ms = min(?, coalesce(received_ms, ?))", [received_ms, received_ms])
+
+    def note_refusal(self, event_id: str, event: bytes, refusal: str) -> None:
+        self._note([(event_id, event)], "refusal = ?", [refusal])
+
+    def _note(self, batch: list[tuple[str, bytes]], change: str, values: Sequence[Any]) -> None:
+        ids = [event_id for event_id, event in batch if b'"type":"vote"' in event]
+        if ids:
+            with self._lock:
+                self._notes.append((ids, change, values))
+                self.tidy()
+
+    def _write_note(self, ids: list[str], change: str, values: Sequence[Any]) -> None:
+        if not self._has_votes():
+            return
+        selected = f"where id in ({','.join('?' * len(ids))})"
+        defaults = ",".join("?" * len(_Outcome._fields))
+        self._do(f"insert or ignore into outcomes select id, {defaults} from votes {selected}", [*_Outcome(), *ids])
+        self._do(f"update outcomes set {change} {selected}", [*values, *ids])
 
     def remove(self, ids: list[str]) -> None:
         with self._lock:
@@ -955,6 +1136,9 @@ class _Outbox:
     def tidy(self) -> None:
         """Write what is settled; a full disk may refuse that, and it is tried again."""
         with self._lock, contextlib.suppress(sqlite3.Error):
+            while self._notes:
+                self._write_note(*self._notes[0])
+                del self._notes[0]
             while ids := list(self._settled)[:500]:
                 self._do(f"delete from events where id in ({','.join('?' * len(ids))})", ids)
                 self._settled.difference_update(ids)

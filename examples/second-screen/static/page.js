@@ -5,6 +5,7 @@ import { ShowClock } from "./primetime-signal.js"
 import { Ballot } from "./primetime-votes.js"
 import { button, element } from "./elements.js"
 import { openQuiz } from "./quiz.js"
+import { followLogin } from "./session.js"
 
 const HEARING = {
   off: "The question opens when your TV asks it. No sound leaves this phone.",
@@ -13,10 +14,12 @@ const HEARING = {
   holding: "Cannot hear the show. Turn it up, or move closer.",
 }
 const { user, show, collector, poll, atMs, lastsMs } = JSON.parse(element("settings").textContent)
+const fetchAsViewer = followLogin(user, hasUnsentVote)
 // With a prefix for each viewer, the next one on this phone does not send these events with the wrong token.
 const client = new PrimetimeClient(collector, { token, prefix: `screen-${encodeURIComponent(user)}` })
 const clock = new ShowClock([{ show, toMs: lastsMs }])
-const question = JSON.stringify([user, show, poll])
+const ballot = new Ballot(client, user)
+const asked = `asked:${JSON.stringify([user, show, poll])}`
 
 client.keepWarm()
 clock.at(show, atMs, ask)
@@ -27,16 +30,21 @@ element("listen").onclick = () => clock.listen().catch(() => (element("hearing")
 element("skip").onclick = ask
 element("refresh").onclick = suggest
 for (const clip of element("clips").children) clip.onclick = () => openClip(clip.value, clip)
-if (history.state?.asked === question) ask() // after a reload
+if (withStorage((storage) => storage.getItem(asked))) ask() // after a reload, or in a new tab
 
 async function token() {
-  const response = await fetch("/token")
-  if (response.status === 401) {
-    location.reload() // to the login. A page that admits guests returns false instead.
-    throw new Error("the login has ended") // events wait in the storage until the viewer is back
-  }
-  if (!response.ok) throw new Error(`the backend answered ${response.status}`)
+  const response = await fetchAsViewer("/token")
   return response.text()
+}
+
+function hasUnsentVote() {
+  return ballot.votes({ show, poll }).some(({ state }) => state === "waiting")
+}
+
+function withStorage(use) {
+  try {
+    return use(localStorage)
+  } catch {} // it is blocked or full
 }
 
 function drawHearing() {
@@ -54,10 +62,10 @@ function ask() {
   if (!element("quiz").hidden) return
   element("quiz").hidden = false
   element("skip").hidden = true
-  history.replaceState({ asked: question }, "")
+  withStorage((storage) => storage.setItem(asked, "yes"))
   drawHearing()
   // Votes have the question's position, so that a later one also wins from a phone that does not hear the show.
-  openQuiz({ collector, show, name: poll, ballot: new Ballot(client, user), posMs: atMs, now: () => Date.now() + client.skewMs })
+  openQuiz({ collector, show, name: poll, ballot, posMs: atMs })
 }
 
 // A real page also starts its player here.
@@ -69,8 +77,7 @@ async function openClip(item, clip) {
 // Only on a tap: after each vote, the whole audience would ask the app at once.
 async function suggest() {
   try {
-    const response = await fetch("/suggestions")
-    if (!response.ok) throw new Error(`the backend answered ${response.status}`)
+    const response = await fetchAsViewer("/suggestions")
     const rows = (await response.json()).map(({ item, title, friends }) =>
       button(title, friends ? `${friends} ${friends === 1 ? "friend" : "friends"}` : "", (clip) => openClip(item, clip)))
     element("suggestions").replaceChildren(...(rows.length ? rows : ["Nothing yet. Look again after the show."]))

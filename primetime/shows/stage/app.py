@@ -85,8 +85,8 @@ class Stage:
         if self.audience:
             routes += [Route(path, functools.partial(self.page, *file)) for path, file in ROOM.items()]
             routes += [Route("/poll", self.poll), Route("/vote.svg", self.code)]
-            routes += [Route("/votes", self.vote, methods=["POST"])]
-            open_paths |= {*ROOM, "/poll", "/vote.svg", "/votes"}
+            routes += [Route("/events", self.vote, methods=["POST"])]
+            open_paths |= {*ROOM, "/poll", "/vote.svg", "/events"}
             routes += clip.routes(self.watch.billing.show, lambda: self.secure_url, self.watch.billing.brand.texts)
             open_paths |= {*clip.OPEN_PATHS}
         return AuthMiddleware(Starlette(routes=routes), hosts=hosts, token=token, open_paths=open_paths)
@@ -188,7 +188,7 @@ class Stage:
         return json(self.audience.poll())
 
     async def vote(self, request: Request) -> Response:
-        """Accept a vote, and return the collector's response."""
+        """Accept a phone's votes, and return the collector's response."""
         assert self.audience
         body = b""
         async for part in request.stream():
@@ -197,7 +197,8 @@ class Stage:
                 break
         who = request.client.host if request.client else ""
         answer = await run_in_threadpool(self.audience.vote, body, who)
-        return Response(answer.sentence, answer.status, {"Saved-Ms": str(answer.at_ms)}, media_type="text/plain")
+        headers = {"Primetime-Received": str(answer.received_ms)} if answer.received_ms else None
+        return Response(answer.sentence, answer.status, headers, media_type="text/plain")
 
     async def code(self, request: Request) -> Response:
         """The QR code of the voting page."""

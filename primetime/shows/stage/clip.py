@@ -61,6 +61,7 @@ _FILES = {
         f"/{name}": _CLIENT / name
         for name in (f"primetime-signal{part}.js" for part in ("", "-worklet", "-worker", "-decoder"))
     },
+    **{f"/{name}": _CLIENT / name for name in ("primetime-client.js", "primetime-votes.js")},
 }
 OPEN_PATHS = (*_FILES, "/questions")  # only the live page may have the clip generated
 

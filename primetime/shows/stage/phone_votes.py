@@ -1,7 +1,7 @@
 """Votes from phones in the room, which are sent to the collectors as normal events.
 
-The phone chooses the id and position, so that a repeated vote counts once. All input is validated, since anyone in the
-network can send it.
+The page sends them with the browser client, so requests and answers are those of a collector. All input is validated,
+since anyone in the network can send it.
 """
 
 import http.client
@@ -11,8 +11,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
-from typing import Any
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
 
 import orjson
 
@@ -26,7 +26,8 @@ from primetime.shows.stage.room import Room, Voters
 POLL, CHOICES = "room", ("a", "b", "c", "d")  # rehearsals never use this poll, so each phone is visible
 START_MS = 3_600_000  # position of the room's votes, after those of any rehearsal
 LETTERS = {POLL: PollSpec({choice: choice.upper() for choice in CHOICES})}
-MAX_BYTES = 512
+MAX_BYTES = 60_000  # of the browser client's largest request
+MAX_BATCH = 100
 PHONE_PER_S, ADDRESS_PER_S, ALL_PER_S = 5.0, 100.0, 200.0  # a whole room may be behind one address
 RESPONSE_TIMEOUT_S = 4.0
 _USER = re.compile(r"phone-[0-9a-z]{8,32}")
@@ -35,11 +36,23 @@ _FORGET = 10_000
 
 @dataclass(frozen=True)
 class VoteResponse:
-    """The response to a phone: an HTTP status, and a message unless the vote was acknowledged (204)."""
+    """The response to a phone: an HTTP status, and a message unless the vote was acknowledged (204).
+
+    `received_ms` is the collector's time, or that of a refusal after which the phone must not send the vote again.
+    """
 
     status: int
     sentence: str = ""
-    at_ms: int = 0  # of the collector's answer
+    received_ms: int = field(default=0, compare=False)
+
+
+class PhoneVote(NamedTuple):
+    """A valid vote. `opened_ms` is the opening that its phone has seen, if the phone says so."""
+
+    event: bytes
+    user: str
+    poll: str
+    opened_ms: object
 
 
 TOO_MANY = VoteResponse(429, "Too many votes: try again in a second")
@@ -87,23 +100,32 @@ class Audience:
         self._changed = threading.Condition()
         self._in_flight = 0
         self._is_paused = False
+        self._received_ms = 0  # of the last vote
 
     def poll(self) -> dict[str, Any]:
         """The poll, and the position of its votes, `pos_ms`. That never changes, so their ids decide the order."""
         answer = self._room.answer(has_token=False)
-        choices = [entry["choice"] for entry in answer["choices"]]
-        labels = [entry["label"] for entry in answer["choices"]]
-        return {**answer, "choices": choices, "labels": labels, "pos_ms": START_MS}
+        now_ms = max(self._now_ms(), self._received_ms)  # the collectors' clocks may be ahead
+        return {**answer, "pos_ms": START_MS, "now_ms": now_ms, "since_ms": self._room.since_ms}
 
     def vote(self, body: bytes, who: str) -> VoteResponse:
-        """Process a vote from the address `who`."""
-        event = event_of(body, self._show, self._room.specs_in_force())
-        if event is None:
+        """Process a batch of votes in one poll from the address `who`. The phone splits a batch that is refused."""
+        votes = parse_votes(body, self._show, self._room.specs_in_force())
+        if len({vote.poll for vote in votes}) != 1:
             return VoteResponse(400, "Invalid vote")
-        vote = orjson.loads(event)
-        if not (self._phones.take(vote["user"]) and self._addresses.take(who) and self._all.take("")):
-            return TOO_MANY
-        return self.submit(vote["data"]["poll"], [event], is_real=True)
+        for vote in votes:
+            if not (self._phones.take(vote.user) and self._addresses.take(who) and self._all.take("")):
+                return TOO_MANY
+        if not self._is_paused and not all(map(self._is_in_time, votes)):
+            return replace(NOT_OPEN, received_ms=self._now_ms())
+        return self.submit(votes[0].poll, [vote.event for vote in votes], is_real=True)
+
+    def _is_in_time(self, vote: PhoneVote) -> bool:
+        """A vote that has waited through a new round or a reset must not count afterwards."""
+        return self._room.takes_votes(vote.poll) and vote.opened_ms in (None, self._room.opened_ms(vote.poll))
+
+    def _now_ms(self) -> int:
+        return int(self._clock() * 1000)
 
     def submit(self, poll: str, events: Sequence[bytes], *, is_real: bool = False) -> VoteResponse:
         """Send votes to a collector, unless they would be saved without counting."""
@@ -141,9 +163,11 @@ class Audience:
             connection = http_client.Connection(host, port, timeout=stretch(RESPONSE_TIMEOUT_S))
             try:
                 status, sentence = connection.post_events(b"[%b]" % events, self._headers())
-                if status == 204:
-                    self.note_saved()
-                return VoteResponse(status, sentence, int(self._clock() * 1000))
+                if status != 204:
+                    return VoteResponse(status, sentence)
+                self.note_saved()
+                self._received_ms = received_ms = connection.received_ms or self._now_ms()
+                return VoteResponse(status, sentence, received_ms)
             except OSError, http.client.HTTPException:
                 continue
             finally:
@@ -151,24 +175,35 @@ class Audience:
         return VoteResponse(503, "No collector responds: your phone will try again")
 
 
-def event_of(body: bytes, show: str, specs: Mapping[str, PollSpec] = LETTERS) -> bytes | None:
-    """Convert a phone's vote to an event, deterministically. Returns None if it is invalid."""
+def parse_votes(body: bytes, show: str, specs: Mapping[str, PollSpec] = LETTERS) -> list[PhoneVote]:
+    """The votes of a phone's request. Empty if any of them is invalid."""
     try:
-        fields = orjson.loads(body) if len(body) <= MAX_BYTES else None
+        batch = orjson.loads(body) if len(body) <= MAX_BYTES else None
     except orjson.JSONDecodeError:
+        return []
+    if not isinstance(batch, list) or len(batch) > MAX_BATCH:
+        return []
+    votes = [vote for fields in batch if (vote := _parse_vote(fields, show, specs))]
+    return votes if len(votes) == len(batch) else []
+
+
+def _parse_vote(fields: object, show: str, specs: Mapping[str, PollSpec]) -> PhoneVote | None:
+    """Its event has only the fields that were checked, and the same bytes each time."""
+    if not isinstance(fields, dict) or not isinstance(fields.get("data"), dict):
         return None
-    if not isinstance(fields, dict):
-        return None
-    id_, user, choice, pos_ms = (fields.get(name) for name in ("id", "user", "choice", "pos_ms"))
+    id_, user, pos_ms = (fields.get(name) for name in ("id", "user", "pos_ms"))
+    poll, choice, stated_place = (fields["data"].get(name) for name in ("poll", "choice", "place"))
     fits = isinstance(id_, str) and ULID.fullmatch(id_) and isinstance(user, str) and _USER.fullmatch(user)
     placed = type(pos_ms) is int and START_MS <= pos_ms <= MAX_POS_MS
-    poll = fields.get("poll", POLL)
     declared = {name: tuple(spec.choices) for name, spec in specs.items()}
     offered = dict.fromkeys((POLL, *clip.POLLS), CHOICES) | declared
     if not (fits and placed and isinstance(poll, str) and choice in offered.get(poll, ())):
         return None
-    place = place_of(fields.get("place"), specs[poll].votes_per_viewer if poll in specs else 1)
-    return vote_event(str(id_), show, fields["pos_ms"], str(user), poll, str(choice), place) if place else None
+    place = place_of(stated_place, specs[poll].votes_per_viewer if poll in specs else 1)
+    if not place:
+        return None
+    event = vote_event(str(id_), show, fields["pos_ms"], str(user), poll, str(choice), place)
+    return PhoneVote(event, str(user), poll, fields.get("opened_ms"))
 
 
 def vote_event(id_: str, show: str, pos_ms: int, user: str, poll: str, choice: str, place: int = 1) -> bytes:

@@ -69,6 +69,7 @@ class Room:
         self._written: dict[str, Poll] = {}  # by this page, until a reading has it too
         self._client = client
         self._began_ms = now_ms()
+        self.since_ms = self._began_ms  # the start or the last reset
         self._voters: dict[_Round, frozenset[Voters]] = {}
         self._scanned: set[_Round] = set()
         self._counted: set[_Round] = set()
@@ -107,6 +108,7 @@ class Room:
             self._from_hbase = {}
             self._live = {}
             self._written = {}
+            self.since_ms = now_ms()
         self.refresh()
 
     def current(self) -> Poll:
@@ -154,6 +156,10 @@ class Room:
     def takes_votes(self, name: str) -> bool:
         """Whether a vote would count now. Other polls than the room's, such as the clip's, have no window."""
         return all(poll.state(now_ms()) in self._voting_states for poll in self._polls() if poll.name == name)
+
+    def opened_ms(self, name: str) -> int | None:
+        """A poll's opening. For phones, the clip's polls open with the page, and again with each reset."""
+        return next((poll.opened_ms for poll in self._polls() if poll.name == name), self.since_ms)
 
     def takes_invented_votes(self) -> bool:
         return self.is_demo and self.current().state(now_ms()) == "open"

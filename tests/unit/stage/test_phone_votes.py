@@ -9,13 +9,19 @@ from typing import Any
 import pytest
 
 from primetime.core.poll_spec import PollSpec
-from primetime.shows.stage.phone_votes import START_MS, Allowance, Audience, event_of
+from primetime.shows.stage.phone_votes import START_MS, Allowance, Audience, parse_votes
 
 VOTE = {"id": "01JD6Q2V5K8X3M9R7T1W4Y6Z0A", "user": "phone-0123456789abcdef", "choice": "b", "pos_ms": START_MS + 5}
 
 
 def body(**changes: Any) -> bytes:
-    return json.dumps({**VOTE, **changes}).encode()
+    fields = {"poll": "room", **VOTE, **changes}
+    data = {key: fields.pop(key) for key in ("poll", "choice", "place") if key in fields}
+    return json.dumps([{**fields, "data": data}]).encode()
+
+
+def event_of(request: bytes, *show_and_specs: Any) -> bytes | None:
+    return next((vote.event for vote in parse_votes(request, *show_and_specs)), None)
 
 
 def test_a_vote_becomes_an_event_of_the_show() -> None:
@@ -28,14 +34,16 @@ def test_a_vote_becomes_an_event_of_the_show() -> None:
 
 
 def test_the_same_vote_sent_again_is_the_same_bytes() -> None:
-    shuffled = json.dumps(dict(reversed(VOTE.items())), indent=1).encode()
+    shuffled = json.dumps([dict(reversed(json.loads(body(at=5))[0].items()))], indent=1).encode()
     assert event_of(body(), "quiz") == event_of(shuffled, "quiz")
 
 
 @pytest.mark.parametrize(
     "bad",
     [
-        *(b"", b"[]", b"{", b"null", b'"a"', body(x="y" * 600)),
+        *(b"", b"[]", b"{", b"null", b'"a"', b"[1]", b"[{}]", body(x="y" * 60_000)),
+        body().replace(b"]", b",1]"),
+        json.dumps(json.loads(body()) * 101).encode(),
         *(
             body(id="x"),
             body(id=VOTE["id"] + "A"),
@@ -87,6 +95,17 @@ def test_an_unreachable_collector_is_skipped(collector: tuple[tuple[str, int], l
     audience = Audience("quiz", [("127.0.0.1", 1), where])
     assert [audience.vote(body(), "phone").status for _ in range(2)] == [204, 204]
     assert got == [b"[" + (event_of(body(), "quiz") or b"") + b"]"] * 2
+
+
+def test_a_vote_that_has_waited_through_a_reset_is_refused_for_good(collector) -> None:
+    where, got = collector
+    audience = Audience("quiz", [where])
+    opened_ms = audience.poll()["since_ms"]
+    old, new = (audience.vote(body(poll="q101", opened_ms=opened_ms - age_ms), "phone") for age_ms in (1, 0))
+    assert (old.status, old.received_ms > 0, new.status, len(got)) == (409, True, 204, 1)
+    with audience.paused():
+        again_later = audience.vote(body(), "phone")
+    assert (again_later.status, again_later.received_ms) == (409, 0)
 
 
 def test_a_phone_is_told_when_no_collector_answers() -> None:

@@ -12,19 +12,18 @@ import msgspec
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.core.event import ulid
 from primetime.shows.polls import lifecycle
 from primetime.shows.stage import actions
 from primetime.shows.stage.cue_script import now_ms
 from primetime.shows.stage.director import Director
-from primetime.shows.stage.phone_votes import START_MS, Audience
+from primetime.shows.stage.phone_votes import Audience
 from primetime.shows.stage.poll_actions import with_poll_actions
 from primetime.shows.stage.poller import Billing, Poller
 from primetime.shows.stage.room import Room
 from primetime.workflows.control.session_state import StateFile
 from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
-from tests.support.polls import SPEC, Operator, ballot, order
+from tests.support.polls import SPEC, Operator, ballot, order, phone_vote
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.shipping import SHOW
 from tests.support.stage_meeting import next_ms
@@ -85,8 +84,7 @@ class Page:
         return wait_for(final_lines)[0]
 
     def vote(self, phone):
-        vote = {"id": ulid(now_ms(), phone), "user": f"phone-{phone:08d}", "poll": "final", "choice": "a"}
-        return self.audience.vote(json.dumps({**vote, "pos_ms": START_MS}).encode(), "room").status
+        return self.audience.vote(phone_vote(phone), "room").status
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ async function until(condition) {
 
 // Pages that share a storage, and a collector for which a viewer's name is their token.
 function site(context, tokens = "marked") {
-  const kept = new Map(), received = [], verified = []
+  const kept = new Map(), received = [], verified = [], clock = { nowMs: 1500 }
   const storage = {
     get length() { return kept.size },
     key: (index) => [...kept.keys()][index] ?? null,
@@ -31,14 +31,15 @@ function site(context, tokens = "marked") {
     received.push(...events)
     verified.push(...events.filter(({ user }) => user === token))
     const digits = events.map(({ user }) => Number(user === token)).join("")
-    return new Response(null, { status: 204, headers: { "Primetime-Verified": digits.includes("0") ? `${digits} ${token ? "stray" : "none"}` : "all" } })
+    const verdict = digits.includes("0") ? `${digits} ${token ? "stray" : "none"}` : "all"
+    return new Response(null, { status: 204, headers: { "Primetime-Verified": verdict, "Primetime-Received": clock.nowMs } })
   })
   function open(token, options) {
     const client = new PrimetimeClient("http://collector.example", { storage, token, timeoutMs: 60_000, ...options })
     context.after(() => leave(client))
     return client
   }
-  return { open, kept, received, verified }
+  return { open, kept, received, verified, clock }
 }
 
 function leave(client) {
@@ -137,7 +138,7 @@ test("a later vote outranks the earlier one after a reload, a rewind and a chang
   const { open, kept, verified } = site(context)
   for (const posMs of [9000, 2000.5]) await new Ballot(open("ann"), "ann").vote({ show: "quiz", poll: "final" }, "a", { posMs })
   const [first, second] = verified
-  assert.deepEqual([second.pos_ms, second.id > first.id, second.data, kept.size], [9000, true, { poll: "final", choice: "a" }, 1])
+  assert.deepEqual([second.pos_ms, second.id > first.id, second.data, kept.size], [9000, true, { poll: "final", choice: "a" }, 2])
 })
 
 test("a vote names its round, unless the answer is final and so may be old", async (context) => {
@@ -147,14 +148,16 @@ test("a vote names its round, unless the answer is final and so may be old", asy
 })
 
 test("after a corrected opening, unused places come first", async (context) => {
-  const { open, verified } = site(context), ballot = new Ballot(open("ann"), "ann")
-  for (const opened_ms of [1000, 1000, 2000, 2000]) await ballot.vote({ ...POLL, opened_ms }, "a")
+  const { open, verified, clock } = site(context), ballot = new Ballot(open("ann"), "ann")
+  for (clock.nowMs of [1000, 1000, 2000, 2000]) await ballot.vote({ ...POLL, opened_ms: clock.nowMs }, "a")
   assert.deepEqual(verified.map(({ data }) => data.place), [1, 2, 3, 1])
 })
 
 test("tabs share the places, which a new opening frees", async (context) => {
-  const { open, verified } = site(context), [one, two] = [0, 1].map(() => new Ballot(open("ann"), "ann"))
+  const { open, verified, clock } = site(context), [one, two] = [0, 1].map(() => new Ballot(open("ann"), "ann"))
+  clock.nowMs = 500
   await one.vote({ ...POLL, state: "unopened" }, "early")
+  clock.nowMs = 1500
   await Promise.all([one.vote(POLL, "a"), two.vote(POLL, "a"), one.vote(POLL, 7)])
   for (const place of [undefined, 0, 4, 1.5]) await assert.rejects(two.vote(POLL, "b", { place }), RangeError)
   await assert.rejects(two.vote({ ...POLL, choices: [{ choice: "a" }] }, "b", { place: 1 }), /no choice b/)
@@ -173,5 +176,22 @@ for (const [kind, options] of [["with", {}], ["without", { storage: null }]]) {
     ballot.client.refreshToken()
     for (const place of [1, 2]) assert.equal(await outcome(ballot.vote(POLL, "b", { place })), "none")
     assert.deepEqual(ballot.choices(POLL), ["a", null, null])
+    assert.deepEqual(ballot.votes(POLL).map(({ state }) => state), ["saved", "unverified", "unverified"])
   })
 }
+
+test("a page without a ballot notes when the vote of an earlier page has arrived", async (context) => {
+  const { open } = site(context), voting = open(hangs)
+  await Promise.all([outcome(new Ballot(voting, "ann").vote(POLL, "a")), leave(voting)])
+  const home = open("ann")
+  await until(() => !home.waiting().length)
+  const states = [1500, 1501].map((closed_ms) => new Ballot(home, "ann").status({ ...POLL, closed_ms }).vote.state)
+  assert.deepEqual(states, ["late", "saved"])
+})
+
+test("if a proxy drops the time of receipt, a vote is saved only well before the closing", async (context) => {
+  const ballot = new Ballot(site(context).open("ann"), "ann")
+  context.mock.method(globalThis, "fetch", async () => new Response(null, { status: 204, headers: { Date: new Date(60_000).toUTCString() } }))
+  await ballot.vote(POLL, "a")
+  assert.deepEqual([60_500, 120_000].map((closed_ms) => ballot.status({ ...POLL, closed_ms }).vote.state), ["unknown", "saved"])
+})

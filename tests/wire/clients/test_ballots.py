@@ -1,8 +1,10 @@
 """Places and order of votes with a real collector. guests_and_ballots.mjs has the browser's other cases."""
 
 import json
+import sqlite3
 import subprocess
 import time
+from contextlib import closing
 from itertools import count
 from types import SimpleNamespace
 
@@ -11,8 +13,9 @@ import pytest
 from primetime.core.event import ULID
 from primetime.core.paths import REPO
 from tests.support.docs.documented import texts
+from tests.support.poll_studio import instant
 from tests.support.python_client import load, viewer_token
-from tests.support.servers.collector_server import SHOW, collector
+from tests.support.servers.collector_server import SHOW, collector, compact, event, new_id
 
 POLL = {"show": SHOW, "poll": "final", "state": "open", "round": 1, "opened_ms": 1000, "votes_per_viewer": 3}
 
@@ -56,7 +59,10 @@ def test_a_later_vote_outranks_after_a_restart_a_rewind_and_a_change_of_the_cloc
 
 
 def test_places_survive_a_restart_and_a_new_opening_frees_them(server, start):
-    for poll, choice in ((POLL | {"state": "unopened"}, "early"), (POLL, "a"), (POLL, "a"), (POLL, 7)):
+    with start() as client:
+        client.vote(POLL | {"state": "unopened"}, "ann", "early").result(60)
+    poll = POLL | {"opened_ms": instant()}
+    for choice in ("a", "a", 7):
         with start() as client:
             client.vote(poll, "ann", choice).result(60)
     with start() as client:
@@ -65,7 +71,7 @@ def test_places_survive_a_restart_and_a_new_opening_frees_them(server, start):
                 client.vote(POLL, "ann", "b", place=place)
         with pytest.raises(ValueError, match="no choice b"):
             client.vote(POLL | {"choices": [{"choice": "a"}]}, "ben", "b")
-        changes = [{"round": 2}, {"opened_ms": 2000}, {"poll": "other"}, {"show": "other"}, {"opened_ms": 500}]
+        changes = [{"round": 2}, {"opened_ms": instant()}, {"poll": "other"}, {"show": "other"}, {"opened_ms": 500}]
         assert [client.votes_left(POLL | change, "ann") for change in changes] == [3, 3, 3, 3, 0]
         assert client.votes_left(POLL, "ben") == 3
     assert counted(server) == {1: "a", 2: "a", 3: "7"}
@@ -80,8 +86,10 @@ def test_a_vote_names_its_round_unless_the_answer_is_final_and_so_may_be_old(ser
 
 def test_after_a_corrected_opening_unused_places_come_first(server, start):
     with start() as client:
-        for choice, opened_ms in zip("abcd", (1000, 1000, 2000, 2000), strict=True):
-            client.vote(POLL | {"opened_ms": opened_ms}, "ann", choice).result(60)
+        for choices in ("ab", "cd"):
+            poll = POLL | {"opened_ms": instant()}
+            for choice in choices:
+                client.vote(poll, "ann", choice).result(60)
     assert counted(server) == {1: "d", 2: "b", 3: "c"}
 
 
@@ -91,6 +99,21 @@ def test_a_vote_that_does_not_count_changes_no_place(start):
     with start(token=lambda: False) as client:
         assert all(client.vote(POLL, "ann", "b", place=place).exception(60) for place in (1, 2))
         assert client.choices(POLL, "ann") == ["a", None, None]
+        assert [vote.state for vote in client.votes(POLL, "ann")] == ["saved", "unverified", "unverified"]
+
+
+def test_an_outbox_of_0_12_0_keeps_its_places_and_learns_the_state_of_a_waiting_vote(start, tmp_path):
+    delivered, waiting = ([new_id(), SHOW, "final", "ann", place, "a", 0, 1, 1000] for place in (1, 2))
+    with closing(sqlite3.connect(tmp_path / "outbox.db")) as old, old:
+        old.execute("create table events (place integer primary key, id text unique, event blob, refused text)")
+        old.execute("create table votes (id primary key, show, poll, user, place, choice, pos_ms, round, opened_ms)")
+        old.executemany("insert into votes values (?, ?, ?, ?, ?, ?, ?, ?, ?)", [delivered, waiting])
+        sent = event(id=waiting[0], user="ann", type="vote", data={"poll": "final", "choice": "a", "place": 2})
+        old.execute("insert into events (id, event) values (?, ?)", (waiting[0], compact(sent)))
+    with start() as client:
+        assert client.flush(60)
+        assert [vote.state for vote in client.votes(POLL, "ann")] == ["unknown", "saved"]
+        assert client.choices(POLL, "ann") == ["a", "a", None]
 
 
 def test_the_outbox_forgets_votes_after_thirty_days(start):
@@ -108,13 +131,18 @@ def test_the_manuals_example_for_python(server, start, capsys):
     assert f"# {capsys.readouterr().out.strip()}" in code and counted(server) == {1: "b", 2: "a"}
 
 
-def test_the_manuals_example_for_browsers(server):
-    [code] = (text for text in texts("docs/develop/client-details.md", "js") if "Ballot" in text)
+@pytest.mark.parametrize(
+    ("page", "places", "votes"), [("client-details.md", 3, {1: "b", 2: "a"}), ("clients.md", 1, {None: "a"})]
+)
+def test_the_manuals_examples_for_browsers(server, page, places, votes):
+    [code] = (text for text in texts(f"docs/develop/{page}", "js") if "Ballot" in text)
+    poll = POLL | {"votes_per_viewer": places}
     script = f"""
         import {{ PrimetimeClient }} from "primetime-client"
-        const client = new PrimetimeClient("http://127.0.0.1:{server.settings.port}"), poll = {json.dumps(POLL)}
+        const token = "{viewer_token("first", SHOW, "*")}", poll = {json.dumps(poll)}
+        const client = new PrimetimeClient("http://127.0.0.1:{server.settings.port}", {{ token }})
         {code}
         process.exit()"""
     command = ["node", "--input-type=module", "-e", script]
     printed = subprocess.check_output(command, cwd=REPO / "clients/javascript", text=True, timeout=120)
-    assert f"// {printed.strip()}" in code and counted(server) == {1: "b", 2: "a"}
+    assert f"// {printed.strip()}" in code and counted(server) == votes

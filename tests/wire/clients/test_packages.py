@@ -32,6 +32,7 @@ clock.at("quiz", 1000, () => client.send(clock.stamp({ type: "vote" })))()
 new ClientReports(client, { version: "1.0", sample: 1, device: "tv" }).error()
 followPoll("https://one.example", "quiz", "final", (poll) => poll.round)
 followPoll("https://one.example", "quiz", "final", (poll) => new Ballot(client, "ann").vote(poll, "a", { place: 2 }))
+new Ballot(client, "ann").status({ show: "quiz", poll: "final" }).vote?.state === "late"
 new PrimetimeClient("https://one.example", { token: async () => false as const }).refreshToken()
 // @ts-expect-error: an event has a show
 client.send({ pos_ms: 1 })

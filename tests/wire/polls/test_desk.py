@@ -163,7 +163,7 @@ def test_links_survive_a_restart_are_stored_without_their_tokens_and_leave_nothi
 
 def test_there_are_no_routes_for_faults_invented_votes_or_a_reset(studio, anna):
     paths = [f"/moments/{name}" for name in ("burst", "vote", "kill", "unplug", "fill", "reset")]
-    paths += ["/script", "/expiry", "/votes", "/vote", "/snapshot", "/nodes/store-1", "/session.html"]
+    paths += ["/script", "/expiry", "/events", "/vote", "/snapshot", "/nodes/store-1", "/session.html"]
     assert {anna.request(path, body)[0] for path in paths for body in (None, {})} == {404}
     assert {anna.send(action) for action in ("burst", "kill", "reset")} == {400}
     assert {anna.send("open", **more) for more in ({"yes": True}, {"at": "1h"}, {"round": 0}, {"grace_s": 61})} == {400}

@@ -1,19 +1,21 @@
 """The app of examples/second-screen with a real collector. tests/cluster/test_second_screen.py runs its guide."""
 
 import json
-import runpy
-import shutil
 from dataclasses import replace
+from functools import partial
 from threading import Thread
 
 import pytest
+import yaml
 from werkzeug.serving import make_server
 
 from bench.ports import free_port
 from primetime.core.paths import REPO
+from primetime.topology import load as load_topology
 from tests.support.browser import chromium
+from tests.support.docs.documented import texts
 from tests.support.polls import SHOW, SPEC, Operator, Shipper
-from tests.support.second_screen import Phone
+from tests.support.second_screen import Phone, load_app
 from tests.support.servers.collector_server import collector
 from tests.support.sound import marked, music, write_wav
 
@@ -22,35 +24,45 @@ VIEWER = "zoë.o'neil@example.org"
 
 @pytest.fixture
 def load(tmp_path, monkeypatch):
-    """Returns the names of the app's module. Its warehouse is down."""
-
-    def load(collector_url=""):
-        folder = shutil.copytree(REPO / "examples/second-screen", tmp_path / "app")
-        shutil.copytree(REPO / "clients/javascript", folder / "static", dirs_exist_ok=True)
-        monkeypatch.syspath_prepend(REPO / "clients/python")
-        variables = {"SHOW": SHOW, "COLLECTOR_URL": collector_url, "WAREHOUSE_URL": f"http://127.0.0.1:{free_port()}"}
-        variables |= {"TOKEN_KEY": "first", "AUDIENCE_TOKEN": "a", "LOGIN_KEY": "l", "SESSION_KEY": "s"}
-        for name, text in variables.items():
-            monkeypatch.setenv(name, text)
-        return runpy.run_path(str(folder / "screen.py"))
-
-    return load
+    return partial(load_app, tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize(("name", "code_of"), [("ann", "ben"), ("*", "*"), (" ", ""), ("ü" * 129, "ü" * 129)])
 def test_a_wrong_code_or_an_impossible_name_gets_no_token(load, name, code_of):
     screen = load()
     visitor = screen["app"].test_client()
-    assert visitor.post("/", data={"name": name, "code": screen["login_code"](code_of)}).status_code == 403
+    assert visitor.post("/login", data={"name": name, "code": screen["login_code"](code_of)}).status_code == 403
     assert [visitor.get(path).status_code for path in ("/token", "/suggestions", "/up")] == [401, 401, 200]
 
 
 def test_an_invited_viewer_gets_a_token_that_no_cache_keeps(load):
     app = load()["app"]
     code, visitor = app.test_cli_runner().invoke(args=["invite", "ann"]).output.split()[-1], app.test_client()
-    assert "Secure" in visitor.post("/", data={"name": "Ann ", "code": code.upper()}).headers["Set-Cookie"]
-    answer = visitor.get("/token")
+    assert "Secure" in visitor.post("/login", data={"name": "Ann ", "code": code.upper()}).headers["Set-Cookie"]
+    answer = visitor.get("/token?viewer=ann")
     assert f".{SHOW}.ann." in answer.text and answer.headers["Cache-Control"] == "no-store"
+
+
+def test_a_token_needs_a_login_that_has_not_ended_and_the_page_of_its_viewer(load):
+    screen = load()
+    visitor, with_old_cookie = (screen["app"].test_client() for _ in range(2))
+    for name, ending in (("ann", None), ("ben", "/logout")):
+        visitor.post("/login", data={"name": name, "code": screen["login_code"](name)})
+        assert with_old_cookie.get("/token?viewer=ann").status_code == 401
+        with_old_cookie.set_cookie("session", visitor.get_cookie("session").value)
+        assert with_old_cookie.get(f"/token?viewer={name}").status_code == 200
+        if ending:
+            assert [visitor.get(f"{path}?viewer=ann").status_code for path in ("/token", "/suggestions")] == [401] * 2
+            visitor.post(ending)
+    assert with_old_cookie.get("/token?viewer=ben").status_code == 401
+
+
+def test_the_topology_of_the_guide_is_valid_without_a_domain(tmp_path):
+    topology = yaml.safe_load(texts("docs/start/second-screen.md", "yaml")[0].replace("example.org", "show.test"))
+    topology["settings"]["collector_certificate"] = "own"
+    topology["app"]["source"] = str(REPO / "examples/second-screen")
+    (tmp_path / "second-screen.yml").write_text(yaml.safe_dump(topology))
+    assert load_topology(str(tmp_path / "second-screen.yml")).settings["collector_plain"] is False
 
 
 @pytest.mark.release  # needs Chromium
@@ -113,4 +125,4 @@ def test_a_viewer_votes_while_the_warehouse_is_down(load, server, tmp_path, requ
 
         browser.delete_all_cookies()
         browser.execute_script("const later = Date.now() + 3600000; Date.now = () => later")  # the token has ended too
-        phone.wait_for_text("login", "Log in")
+        phone.wait_for_text("ended", "Your login has ended")

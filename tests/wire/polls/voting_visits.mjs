@@ -1,26 +1,12 @@
 // node voting_visits.mjs COLLECTOR < [POLL, VISITS]: prints the errors and the votes left of each viewer's visit.
 
 import { readFileSync } from "node:fs"
-import { setTimeout as sleep } from "node:timers/promises"
 import { PrimetimeClient } from "../../../clients/javascript/primetime-client.js"
 import { Ballot } from "../../../clients/javascript/primetime-votes.js"
+import { Storage, until } from "./page_parts.mjs"
 
 const [poll, visits] = JSON.parse(readFileSync(0))
 Object.defineProperty(globalThis, "navigator", { value: {} }) // the viewers must not share Node's locks
-
-class Storage extends Map {
-  get length() {
-    return this.size
-  }
-  key = (index) => [...this.keys()][index] ?? null
-  getItem = (key) => this.get(key) ?? null
-  setItem = (key, value) => void this.set(key, `${value}`)
-  removeItem = (key) => void this.delete(key)
-}
-
-async function until(condition) {
-  while (!condition()) await sleep(20)
-}
 
 async function visit({ user, token, steps }) {
   const storage = new Storage(), errors = []

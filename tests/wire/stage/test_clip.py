@@ -120,11 +120,12 @@ def test_https_serves_only_phones_and_ends_with_the_live_page() -> None:
 
 
 def test_a_vote_over_https_is_stored_in_the_poll_of_its_question() -> None:
-    vote = {"id": new_id(), "user": "phone-12345678", "choice": "c", "pos_ms": clip.QUESTIONS[0].pos_ms}
+    data = {"poll": clip.POLLS[0], "choice": "c"}
+    vote = {"id": new_id(), "user": "phone-12345678", "pos_ms": clip.QUESTIONS[0].pos_ms, "data": data}
     with collector() as server, share_page(collector_port=server.settings.port):
-        assert request(f"{SECURE}/votes", {**vote, "poll": "final"}, Origin=SECURE)[0] == 400
-        assert request(f"{SECURE}/votes", vote, Origin=SECURE.replace("https", "http"))[0] == 403
-        answer = request(f"{SECURE}/votes", {**vote, "poll": clip.POLLS[0]}, Origin=SECURE)
+        assert request(f"{SECURE}/events", [vote | {"data": data | {"poll": "final"}}], Origin=SECURE)[0] == 400
+        assert request(f"{SECURE}/events", [vote], Origin=SECURE.replace("https", "http"))[0] == 403
+        answer = request(f"{SECURE}/events", [vote], Origin=SECURE)
         assert answer[0] == 204, answer
         [event] = map(json.loads, server.stored())
     assert (event["pos_ms"], event["data"]) == (vote["pos_ms"], {"poll": clip.POLLS[0], "choice": "c"})

@@ -119,9 +119,9 @@ def test_the_audience_can_only_vote() -> None:
         for path in ("/vote", "/vote.css", "/vote.js", "/poll", "/vote.svg"):
             assert running.invoke("GET", path, authorization="")[0] == 200, path
         own = {"authorization": "", "origin": f"http://{LOOPBACK}:{running.port}"}
-        assert running.invoke("POST", "/votes", b"{}", **own)[0] == 400
-        assert running.invoke("POST", "/votes", b"x" * 100_000, **own)[0] == 400
-        assert running.invoke("POST", "/votes", b"{}", authorization="")[0] == 403
+        assert running.invoke("POST", "/events", b"{}", **own)[0] == 400
+        assert running.invoke("POST", "/events", b"x" * 100_000, **own)[0] == 400
+        assert running.invoke("POST", "/events", b"{}", authorization="")[0] == 403
         assert running.invoke("POST", "/moments/burst", **own)[0] == 401
         assert running.invoke("GET", "/snapshot", **own)[0] == 401
         assert running.snapshot()["vote_at"].endswith("/vote")
@@ -129,7 +129,7 @@ def test_the_audience_can_only_vote() -> None:
 
 def test_without_sharing_there_is_no_page_for_the_audience(running: Running) -> None:
     assert [running.invoke("GET", path)[0] for path in ("/vote", "/poll", "/vote.svg")] == [404, 404, 404]
-    assert running.invoke("POST", "/votes", b"{}")[0] == 404
+    assert running.invoke("POST", "/events", b"{}")[0] == 404
     assert running.snapshot()["vote_at"] == ""
 
 

@@ -4,7 +4,6 @@ import json
 import os
 import signal
 import socket
-import time
 import urllib.request
 from collections.abc import Iterator
 from contextlib import suppress
@@ -16,17 +15,16 @@ from selenium.webdriver.common.by import By
 from bench.ports import free_port
 from primetime.cli.stage import PORT
 from primetime.core.errors import PrimetimeError
-from primetime.core.event import ulid
 from primetime.core.paths import home
 from primetime.inventory.clients.redis import client_of
 from primetime.inventory.live import live
 from primetime.shows.stage import background
-from primetime.shows.stage.phone_votes import START_MS
 from primetime.topology import load
 from primetime.workflows.control import page_process
 from tests.conftest import Cli
 from tests.support.browser import chromium
 from tests.support.hosts.live_page import GOAL, ask, by_hand, played
+from tests.support.polls import phone_vote
 from tests.support.servers.process_cluster import NAME, process_cluster
 from tests.support.stage_page import press, sized, text
 from tests.support.waiting import CLUSTER_S, wait_for
@@ -154,7 +152,7 @@ FIGURES = ("last", "burst-sent", "burst-stored", "burst-repeats", "waiting", "mi
 
 def vote_by_phone(url, vote):
     origin = f"http://{urlsplit(url).netloc}"
-    request = urllib.request.Request(f"{origin}/votes", json.dumps(vote).encode(), {"Origin": origin})
+    request = urllib.request.Request(f"{origin}/events", vote, {"Origin": origin})
     with urllib.request.urlopen(request, timeout=60) as answer:
         assert answer.status == 204
 
@@ -169,7 +167,7 @@ def test_each_figure_equals_its_source_after_a_kill_and_repeats(demo, url, tmp_p
 
     new_round(url)
     before = demo.json("ledger")["totals"]["stored"]
-    vote = {"id": ulid(int(time.time() * 1000), 1), "user": "phone-00000001", "choice": "a", "pos_ms": START_MS}
+    vote = phone_vote(1, poll="room")
     with chromium(tmp_path / "profile") as browser:
         sized(browser, 1280, 720, motion="reduce")
         browser.get(url)

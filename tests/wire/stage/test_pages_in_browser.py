@@ -397,7 +397,7 @@ def test_a_phone_always_shows_whether_its_vote_is_saved(browser):
         shows("is saved", 1)
         assert len(set(server.stored())) == 1
         operator.close()  # at a time before the vote
-        shows("may not count", 0)
+        shows("may not count", 0)  # a request that ended with 503 may have been stored
         leave(browser)
 
 

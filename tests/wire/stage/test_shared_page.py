@@ -15,10 +15,9 @@ from pathlib import Path
 import pytest
 
 from bench.ports import free_port
-from primetime.core.event import ulid
-from primetime.shows.stage.cue_script import now_ms
 from tests.conftest import Cli
 from tests.support.hosts.live_page import GOAL, ask, by_hand, played
+from tests.support.polls import phone_vote
 from tests.support.servers.process_cluster import process_cluster
 from tests.support.suite.capabilities import require
 from tests.support.waiting import CLUSTER_S, TIMEOUT_S, stretch, wait_for
@@ -75,8 +74,7 @@ class Phones:
 
     def vote(self, phone, choice):
         poll = json.loads(self.request("GET", "/poll")[1])
-        vote = {"id": ulid(now_ms(), phone), "user": f"phone-{phone:08d}", "choice": choice}
-        return self.request("POST", "/votes", json.dumps(vote | {key: poll[key] for key in ("poll", "pos_ms")}))[0]
+        return self.request("POST", "/events", phone_vote(phone, choice, poll["poll"]))[0]
 
 
 def hold_a_vote(url, phones):

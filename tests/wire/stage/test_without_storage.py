@@ -44,5 +44,5 @@ def test_both_examples_take_a_vote(browser, tmp_path, request):
         operator.open()
         Shipper(server.spool, operator.hbase, redis).publish()
         vote(browser, f"{origin}/examples/quiz/{query}", "status", "is saved")
-        vote(browser, f"{origin}/clients/javascript/example.html{query}", "state", "All votes have arrived")
+        vote(browser, f"{origin}/clients/javascript/example.html{query}", "state", "Your vote for a: saved")
         assert len(set(server.stored())) == 2

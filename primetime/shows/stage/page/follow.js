@@ -20,11 +20,8 @@ load()
 
 export const clipQuestion = () => question
 
-// The poll and position for a vote on the open question; nothing without one.
-export function questionFields() {
-  if (!question) return {}
-  return { poll: question.poll, pos_ms: clock.stamp({ type: "vote", data: { poll: question.poll } }).pos_ms }
-}
+// The position for a vote on the open question, or null without one.
+export const questionPosition = () => question && clock.stamp({ type: "vote", data: { poll: question.poll } }).pos_ms
 
 function element(tag, properties) {
   return Object.assign(document.createElement(tag), properties)

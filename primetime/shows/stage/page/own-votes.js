@@ -1,29 +1,46 @@
-// This phone's last vote in each poll and place: { body, label, atMs, openedMs, status, savedMs, words }.
-// Its tabs share them, since each scan of the code opens a new one.
+// This phone's name, its client and its ballot. Its tabs share them, since each scan of the code opens a new one.
 
+import { PrimetimeClient, newId } from "/primetime-client.js"
+import { Ballot } from "/primetime-votes.js"
 import { readStored, writeStored } from "/storage.js"
 
-const KEPT_MS = 86_400_000 // the next demo may have the same address
-const votes = new Map()
+const MOVED_VOTES = 100
 
-const keyOf = ({ poll, place = 1 }) => `${place} ${poll}`
-const outranks = (vote, known) => !known || vote.body.id > known.body.id || (vote.body.id === known.body.id && vote.status === 204)
-
-export const allVotes = () => [...votes.values()].sort((a, b) => a.atMs - b.atMs)
-export const lastVote = (body) => votes.get(keyOf(body))
-
-// Whether the vote is news, and replaces the one in its place.
-export function keepVote(vote) {
-  const isNews = outranks(vote, lastVote(vote.body))
-  if (isNews) votes.set(keyOf(vote.body), vote)
-  return isNews
+// A vote says which opening its phone has seen, so that it cannot count after a reset.
+class RoomClient extends PrimetimeClient {
+  save(event) {
+    return super.save({ ...event, opened_ms: this.openedMs })
+  }
 }
 
-// Merges this tab's votes with the stored ones, and returns those that it has taken over.
-export function syncVotes() {
-  const stored = readStored("localStorage", "votes") ?? readStored("sessionStorage", "votes") // of version 0.6.0
-  const found = Object.values(JSON.parse(stored ?? "[]")).map((vote) => ({ atMs: Date.now(), ...vote }))
-  const taken = found.filter((vote) => vote.atMs > Date.now() - KEPT_MS && keepVote(vote))
-  writeStored("localStorage", "votes", JSON.stringify(allVotes()))
-  return taken
+const moved = readFragment()
+const user = moved?.user ?? readStored("localStorage", "user") ?? `phone-${newId().slice(-16).toLowerCase()}`
+writeStored("localStorage", "user", user)
+
+export const client = new RoomClient(location.origin)
+export const ballot = new Ballot(client, user)
+
+// These are only records, without events, because a link must not cast a vote.
+for (const record of moved?.records ?? []) ballot.records.add({ ...record, user })
+if (moved) history.replaceState(null, "", location.pathname)
+
+export function castVote(poll, choice, posMs) {
+  client.openedMs = poll.opened_ms
+  return ballot.vote(poll, choice, { posMs })
+}
+
+// The page with HTTPS has a storage of its own, so the phone's name and votes come along in the fragment.
+export function moveTo(address) {
+  const own = ballot.records.all().filter((record) => record.user === user)
+  const records = own.sort((a, b) => a.atMs - b.atMs).slice(-MOVED_VOTES)
+  location.assign(`${address}#${encodeURIComponent(JSON.stringify({ user, records }))}`)
+}
+
+function readFragment() {
+  try {
+    const { user, records } = JSON.parse(decodeURIComponent(location.hash.slice(1)))
+    return { user: user.match(/^phone-[0-9a-z]{16}$/)[0], records: [...records] }
+  } catch {
+    return null
+  }
 }
