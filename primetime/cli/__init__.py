@@ -194,7 +194,7 @@ def _call_command(arguments: argparse.Namespace, console: Console) -> int:
     gc.enable()
     code: int = run(arguments, console)
     if code:
-        console.end_badly(code)
+        console.report_failure(code)
     return code
 
 

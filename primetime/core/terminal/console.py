@@ -187,7 +187,7 @@ class Console:
         self.result({"error": {**error, "code": refusal} if refusal else error})
         return code
 
-    def end_badly(self, code: int) -> None:
+    def report_failure(self, code: int) -> None:
         """After a failing exit code, print the path of the log, and with --json an object if there is none yet."""
         self._name_log()
         if not self.has_result:

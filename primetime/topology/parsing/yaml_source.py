@@ -227,4 +227,4 @@ def _problems(root: yaml.Node, where: str, text: str) -> Iterator[Problem]:
             elif key.tag != _MERGE:
                 shown = key.value if isinstance(key, yaml.ScalarNode) else "a list or mapping"
                 hint = yaml_traps.comma(text, key) or "write a name, or put it in quotes"
-                yield Problem(f"{where}{_position(key.start_mark)}: key {shown} is not text to YAML", hint)
+                yield Problem(f"{where}{_position(key.start_mark)}: key {shown} is not a string in YAML", hint)

@@ -212,7 +212,7 @@ def replace_key(topology: Topology, reporter: Reporter = SILENT) -> Path:
         if not (old := backup_keys.merge(backup_keys.read_own(topology), backup_keys.read_shared(topology))):
             first = topology.command("backup", "key", *(() if is_scheduled else ("--to", "PLACE")))
             hint = f"copy it to {local.file}, or create the first one with {first}"
-            raise UsageError(f"{topology.name} has no key of backups to replace", hint)
+            raise UsageError(f"{topology.name} has no backup key to replace", hint)
         keys = [new_key(), *old]
         if is_scheduled:
             backup_keys.save(topology, keys)

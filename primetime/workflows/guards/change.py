@@ -59,7 +59,7 @@ class Change:
         self.policy = OTHER_POLICIES.get(action) or POLICIES[action]
         self.renewal: Callable[[], None] | None = None  # of a lock that expires
         self.exit_code = 0  # for the history; a block that fails without an error sets it
-        self.seen = Situation(action=action, policy=self.policy, wish=self.topology, overrides=overrides)
+        self.seen = Situation(action=action, policy=self.policy, declared=self.topology, overrides=overrides)
         self.listener = Listener(self.check_interruptions)
         self._terms = terms
         self._act = objections.preview if dry else objections.enforce

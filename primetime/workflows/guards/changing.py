@@ -141,7 +141,7 @@ def _as_hotfix(topology: Topology) -> Topology:
 
 def check_variable(name: str, action: str, policy: Policy, topology: Topology) -> None:
     """Refuse, ask or warn, because the default topology would take the place of this empty variable."""
-    seen = Situation(action=action, policy=policy, wish=topology, empty_variables=(name,))
+    seen = Situation(action=action, policy=policy, declared=topology, empty_variables=(name,))
     objections.enforce(list(rules.empty_variable(seen)))
 
 

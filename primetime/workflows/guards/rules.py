@@ -71,7 +71,7 @@ def unknown_record(seen: Situation) -> Iterator[Objection]:
 
 def protected_data(seen: Situation) -> Iterator[Objection]:
     if seen.policy.deletes_data and seen.strictest.protect_data:
-        yield Objection(Level.REFUSE, deletion_refusal(seen.wish, seen.action))
+        yield Objection(Level.REFUSE, deletion_refusal(seen.declared, seen.action))
 
 
 def parking(seen: Situation) -> Iterator[Objection]:
@@ -89,8 +89,8 @@ def _refuse_parking(seen: Situation) -> Refusal | None:
         hint = "wait; if the show is cancelled, first apply only that change, with --during-show"
         return ShowOnAir(f"{show.name} is on air until {show.until:%H:%M} UTC, so parking is refused", hint)
     if calendar.frozen:
-        hint = f"end the freeze with {seen.wish.command('show', 'freeze', '--end')}"
-        return Frozen(f"{seen.wish.name} is frozen, so parking is refused", hint)
+        hint = f"end the freeze with {seen.declared.command('show', 'freeze', '--end')}"
+        return Frozen(f"{seen.declared.name} is frozen, so parking is refused", hint)
     if not (show and seen.strictest.protect_shows):
         return None
     if show.since <= calendar.now + _PARKING_MARGIN:
@@ -118,14 +118,14 @@ def _find_obstacle(seen: Situation) -> Refusal | None:
     harm = f"{seen.action} would {seen.harm}"
     if air and air.shows:
         show = air.shows[0]
-        name = show.name if show.show in seen.wish.timed else f"{show.name}, as last applied,"
+        name = show.name if show.show in seen.declared.timed else f"{show.name}, as last applied,"
         if seen.policy.margin_s:
             times = f"begins at {show.begins:%H:%M} UTC, and may last until {show.until:%H:%M} UTC"
             return ShowOnAir(f"the show {name} {times}", f"{seen.action} after it, or add --during-show")
         return ShowOnAir(f"{name} is on air until {show.until:%H:%M} UTC, and {harm}", f"wait, {seen.way_on_air}")
     if air and air.frozen:
-        hint = f"end the freeze with {seen.wish.command('show', 'freeze', '--end')}, {seen.way_on_air}"
-        return Frozen(f"{seen.wish.name} is frozen (group {', '.join(air.frozen)}), and {harm}", hint)
+        hint = f"end the freeze with {seen.declared.command('show', 'freeze', '--end')}, {seen.way_on_air}"
+        return Frozen(f"{seen.declared.name} is frozen (group {', '.join(air.frozen)}), and {harm}", hint)
     if air and air.polls:
         problem = f"{air.polls[0]} is on air, since it has recent votes, and {harm}"
         return ShowOnAir(problem, f"close it, {seen.way_on_air}")
@@ -155,7 +155,7 @@ def _refuse_checkout(seen: Situation, lag: Lag) -> CheckoutBehind:
         return CheckoutBehind(lag.lacking.message, f"{lag.lacking.hint}, or add --hotfix")
     way = "add --hotfix" if seen.action.split()[0] in _WITH_HOTFIX else f"use {seen.applied_by} --hotfix"
     if lag.keys_to_copy:
-        way = f"copy the applied {', '.join(lag.keys_to_copy)} into {seen.wish.given} and {way}"
+        way = f"copy the applied {', '.join(lag.keys_to_copy)} into {seen.declared.given} and {way}"
     if not lag.lacking:
         return CheckoutBehind(f"a hotfix cannot {lag.readmission}", way)
     kept = "keeps the keys, protections, shows and retention"
@@ -183,7 +183,7 @@ def revoked_key(seen: Situation) -> Iterator[Objection]:
 
 def moved_backups(seen: Situation) -> Iterator[Objection]:
     """Erasures and the retention reach only the places that the topology lists."""
-    settings = seen.wish.settings
+    settings = seen.declared.settings
     applied = seen.record.backup.get("backup_to") if seen.record else None
     if not (applied and "backup_to" in settings and seen.policy.applies_checkout):
         return
@@ -196,7 +196,7 @@ def moved_backups(seen: Situation) -> Iterator[Objection]:
 
 def kept_shows(seen: Situation) -> Iterator[Objection]:
     """A show is deleted only if the applied topology has given it up too."""
-    hint = f"if {seen.wish.given} is current, run {seen.applying_command} first"
+    hint = f"if {seen.declared.given} is current, run {seen.applying_command} first"
     if seen.received_show:
         problem = f"{seen.received_show} is declared in the last applied topology, so phones may still send its events"
         is_meant = seen.overrides.hotfix or seen.is_exempt

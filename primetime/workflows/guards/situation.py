@@ -41,11 +41,11 @@ class Lag:
 
 @dataclass(frozen=True, kw_only=True)
 class Situation:
-    """`wish` is the topology file. Only what the action's rules need is read, and the rest keeps its default."""
+    """`declared` is the topology file. Only what the action's rules need is read, and the rest keeps its default."""
 
     action: str
     policy: Policy
-    wish: Topology
+    declared: Topology
     overrides: Overrides = NO_OVERRIDES
     record: GuardRecord | None = None
     read_error: PrimetimeError | None = None  # why the record is unknown
@@ -67,18 +67,18 @@ class Situation:
     @property
     def applied(self) -> Topology:
         """The topology with the shows and protections of the record."""
-        return self.record.imposed_on(self.wish) if self.record else self.wish
+        return self.record.imposed_on(self.declared) if self.record else self.declared
 
     @property
     def strictest(self) -> Topology:
         """The topology with the shows and protections of both file and record."""
-        return self.record.tightened_by(self.wish).imposed_on(self.wish) if self.record else self.wish
+        return self.record.tightened_by(self.declared).imposed_on(self.declared) if self.record else self.declared
 
     @property
     def is_exempt(self) -> bool:
         if self.record:
-            return self.record.tightened_by(self.wish).is_exempt
-        return not self.read_error and GuardRecord.declared_by(self.wish, is_demo=self.creates_demo).is_exempt
+            return self.record.tightened_by(self.declared).is_exempt
+        return not self.read_error and GuardRecord.declared_by(self.declared, is_demo=self.creates_demo).is_exempt
 
     @property
     def may_undo(self) -> bool:

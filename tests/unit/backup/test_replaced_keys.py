@@ -182,7 +182,7 @@ def test_without_scheduled_backups_the_file_has_the_keys(topology, tmp_path):
     backup_key(manual := load(str(tmp_path / "manual.yml")), "--new")
     assert backup_keys.read_own(manual)[1:] == [KEY]
     backup_keys.local_key(manual).file.unlink()
-    with pytest.raises(UsageError, match="no key of backups to replace"):
+    with pytest.raises(UsageError, match="no backup key to replace"):
         backup_key(manual, "--new")
 
 

@@ -69,7 +69,7 @@
 - claim: a key that YAML takes for true
   append: "yes: 1\n"
   says:
-    - 't.yml:13:1: key yes is not text to YAML: write a name, or put it in quotes'
+    - 't.yml:13:1: key yes is not a string in YAML: write a name, or put it in quotes'
 - claim: a number as name
   replace: ["name: small", "name: 7"]
   says:

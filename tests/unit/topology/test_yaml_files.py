@@ -65,7 +65,7 @@ def edited(old: str, new: str) -> str:
             "_mb: yes",
             "redis_maxmemory_mb: this is true (YAML reads yes, no, on and off as true or false)",
         ),
-        ("0.5", "0,5", "t.yml:16:61: key 5 is not text to YAML: a comma ends a value here: write 0.5"),
+        ("0.5", "0,5", "t.yml:16:61: key 5 is not a string in YAML: a comma ends a value here: write 0.5"),
         (
             "count: 1",
             'count: "1"',

@@ -23,9 +23,9 @@ from primetime.workflows.guards.situation import Lag, Situation
 from tests.support.guarded_cluster import declaration
 
 SHOW = {"name": "quiz", "start": "2030-01-05 20:00", "time_zone": "UTC", "lasts": "1h", "updates": 10, "within": "5s"}
-WISH = parse(yaml.safe_dump(declaration("nspawn")), "cluster.yml")
+DECLARED = parse(yaml.safe_dump(declaration("nspawn")), "cluster.yml")
 TIMED = parse(yaml.safe_dump(declaration("nspawn") | {"shows": [SHOW]}), "cluster.yml")
-RECORD = GuardRecord.declared_by(WISH)
+RECORD = GuardRecord.declared_by(DECLARED)
 DEMO = replace(RECORD, is_demo=True)
 HOTFIX = Overrides(hotfix=True)
 ALLOW_BEHIND = Overrides(allow_behind=True)
@@ -43,7 +43,7 @@ LIVE_POLL = {"harm": "stop it", "air": Air(polls=["poll final of quiz"])}
 
 def situation(action, **known):
     policy = POLICIES[action]
-    usual = {"wish": WISH, "record": None if "read_error" in known else RECORD}
+    usual = {"declared": DECLARED, "record": None if "read_error" in known else RECORD}
     checks_checkout = policy.applies_checkout or action == "app deploy"
     return Situation(action=action, policy=policy, **usual | {"checks_checkout": checks_checkout} | known)
 
@@ -75,7 +75,7 @@ def test_a_doubt_about_the_cluster_weighs_as_much_as_the_action(action, by_varia
     [
         ("converge", {"record": DEMO}, "WARN"),
         ("down", {"record": DEMO}, "REFUSE"),
-        ("converge", {"record": DEMO, "wish": TIMED}, "ASK"),
+        ("converge", {"record": DEMO, "declared": TIMED}, "ASK"),
         ("converge", {"record": RECORD, "creates_demo": True}, "ASK"),
         ("converge", {"record": None, "creates_demo": True}, "WARN"),
         ("converge", {"record": None}, "ASK"),
@@ -104,7 +104,7 @@ def test_without_the_record_nothing_is_destroyed_or_applied(action, error, overr
     assert levels(action, read_error=error, overrides=overrides) == expected
 
 
-@pytest.mark.parametrize("known", [{"wish": WISH}, {"record": RECORD}])
+@pytest.mark.parametrize("known", [{"declared": DECLARED}, {"record": RECORD}])
 @pytest.mark.parametrize(("action", "expected"), [("down", "REFUSE"), ("down --keep-data", "")])
 def test_file_and_record_each_protect_the_data(action, known, expected):
     protecting = {name: replace(value, protect_data=True) for name, value in known.items()}
@@ -120,8 +120,8 @@ def test_file_and_record_each_protect_the_data(action, known, expected):
         ("down", {"harm": ""}, ""),
         ("down", {"air": None}, ""),
         ("down", {"air": Air()}, ""),
-        ("down", {"wish": replace(WISH, protect_shows=False)}, "REFUSE"),
-        ("down", {"wish": replace(WISH, protect_shows=False), "record": None}, "WARN"),
+        ("down", {"declared": replace(DECLARED, protect_shows=False)}, "REFUSE"),
+        ("down", {"declared": replace(DECLARED, protect_shows=False), "record": None}, "WARN"),
         ("ledger reconcile", {}, "WARN"),
     ],
 )
@@ -130,20 +130,22 @@ def test_a_harm_on_air_is_refused_unless_it_is_meant_or_only_a_pause(action, kno
 
 
 @pytest.mark.parametrize(
-    ("action", "wish", "reason", "code", "text"),
+    ("action", "declared", "reason", "code", "text"),
     [
         ("down", TIMED, "shows", "on_air", "quiz is on air until 21:30 UTC"),
-        ("down", WISH, "shows", "on_air", "quiz, as last applied, is on air"),
+        ("down", DECLARED, "shows", "on_air", "quiz, as last applied, is on air"),
         ("patch", TIMED, "shows", "on_air", "quiz begins at 20:00 UTC"),
-        ("down", WISH, "frozen", "frozen", "is frozen (group edge)"),
-        ("down", WISH, "polls", "on_air", "poll final is on air"),
+        ("down", DECLARED, "frozen", "frozen", "is frozen (group edge)"),
+        ("down", DECLARED, "polls", "on_air", "poll final is on air"),
     ],
 )
-def test_a_refusal_on_air_names_its_reason(action, wish, reason, code, text):
+def test_a_refusal_on_air_names_its_reason(action, declared, reason, code, text):
     start = datetime(2030, 1, 5, tzinfo=UTC)
     shows = broadcasts(TIMED.timed, start, start + timedelta(days=1))
     reasons = {"shows": shows, "frozen": ["edge"], "polls": ["poll final"]}
-    [found] = rules.objections(situation(action, wish=wish, harm="stop it", air=Air(**{reason: reasons[reason]})))
+    [found] = rules.objections(
+        situation(action, declared=declared, harm="stop it", air=Air(**{reason: reasons[reason]}))
+    )
     assert found.error.code == code and text in found.error.message
 
 
@@ -226,7 +228,7 @@ def test_only_the_clusters_own_current_file_admits_a_revoked_key(action, known, 
 )
 def test_applying_a_file_that_forgets_a_place_of_backups_is_a_question(action, applied, settings, expected):
     record = replace(RECORD, backup={"backup_to": applied} if applied else {})
-    assert levels(action, record=record, wish=replace(WISH, settings=settings)) == expected
+    assert levels(action, record=record, declared=replace(DECLARED, settings=settings)) == expected
 
 
 def test_a_refusal_lists_all_obstacles_and_precedes_the_warnings(monkeypatch):
@@ -261,7 +263,7 @@ def test_a_checkout_that_is_behind_is_named_before_the_show_that_it_would_end():
         (0, {"overrides": Overrides(during_show=True), "record": DEMO}, "is on air until"),
         (0, LIVE_POLL, "is on air until"),
         (1, {"overrides": Overrides(during_show=True)}, "is on air from"),
-        (1, {"wish": replace(WISH, protect_shows=False), "record": None}, ""),
+        (1, {"declared": replace(DECLARED, protect_shows=False), "record": None}, ""),
         (2, {}, "nothing wakes a parked cluster"),
         (2, {"overrides": Overrides(during_show=True)}, ""),
     ],

@@ -113,7 +113,7 @@ def test_the_notary_recounts_ballots_that_name_nobody(closed, tmp_path):
 
 def test_an_export_refuses_other_files_and_damaged_ballots(closed, tmp_path):
     (tmp_path / "ballots.csv").write_text("of another poll")
-    with pytest.raises(UsageError, match="not of this result"):
+    with pytest.raises(UsageError, match="belongs to another result"):
         export(closed, tmp_path)
     assert export(closed, tmp_path / "twice") == export(closed, tmp_path / "twice")
     closed.hbase.delete("polls", min(closed.hbase.tables["polls"]))

@@ -38,7 +38,7 @@ class Certificate(Kind):
     lane = "last"
     is_changeable = True
     is_made_in_parts = True
-    is_on_the_way = True
+    carries_traffic = True
     if_undeclared = "remove"
     retags = MappingProxyType({"acm:DeleteCertificate": ("acm:AddTagsToCertificate", "acm:RemoveTagsFromCertificate")})
 

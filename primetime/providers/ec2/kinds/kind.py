@@ -38,7 +38,7 @@ class Kind:
     is_changeable = False  # `apply` can correct an existing one
     is_only_reported = False  # a plan warns of changed properties: a correction could disturb a running host
     is_made_in_parts = False  # an interrupted creation continues as a change
-    is_on_the_way = False  # its removal can cut the way to a host
+    carries_traffic = False  # its removal can cut the way to a host
     is_counted = True  # in the sentence with which `down` begins
     if_undeclared: Literal["refuse", "keep", "remove"] = "refuse"
 

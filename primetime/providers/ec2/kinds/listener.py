@@ -28,7 +28,7 @@ class Listener(Kind):
     needs = ("target-group", "balancer")
     lane = "balancing"
     is_changeable = True
-    is_on_the_way = True
+    carries_traffic = True
     reads = (f"{ELB}:DescribeListeners",)
     changes = of_service(ELB, "CreateListener", "DeleteListener")
 

@@ -83,7 +83,7 @@ class Rules(Kind):
     name = "rules"
     needs = ("security-group",)
     is_changeable = True
-    is_on_the_way = True
+    carries_traffic = True
     is_counted = False
     if_undeclared = "remove"
     changes = ("ec2:AuthorizeSecurityGroupIngress", "ec2:RevokeSecurityGroupIngress")

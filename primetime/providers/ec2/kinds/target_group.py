@@ -40,7 +40,7 @@ class TargetGroup(Kind):
     needs = ("network",)
     lane = "balancing"
     is_changeable = True
-    is_on_the_way = True
+    carries_traffic = True
     reads = of_service(ELB, "DescribeTargetGroups", "DescribeTargetGroupAttributes", "DescribeTargetHealth")
     changes = (
         *of_service(ELB, "CreateTargetGroup", "ModifyTargetGroup", "ModifyTargetGroupAttributes", "DeleteTargetGroup"),

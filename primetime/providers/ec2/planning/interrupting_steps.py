@@ -25,7 +25,7 @@ def _describe_harm(step: Step, existing: ExistingResource | None) -> str:
     if kind == outdated_nodes.KIND:
         return f"replace {name}"
     if step.verb == "remove":
-        return f"remove {kind} {name}" if kinds.named(kind).is_on_the_way else ""
+        return f"remove {kind} {name}" if kinds.named(kind).carries_traffic else ""
     if step.verb == "make" or not existing:
         return ""
     return kinds.named(kind).describe_harm(step, existing)

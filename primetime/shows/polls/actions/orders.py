@@ -135,7 +135,7 @@ class PollControl:
             return lifecycle.set_timer(stores, write(stores, poll, order), order, lasts_s * 1000, self._undo_ms)
 
         steps = select, prepare, ask, write_with_timer if lasts_s else write
-        with self._giving_order("open", at, given_s, *steps) as (before, poll, order):
+        with self._recording_transition("open", at, given_s, *steps) as (before, poll, order):
             self._warn_of_opening(before, poll, order)
             announce(poll)
         return poll
@@ -232,7 +232,7 @@ class PollControl:
                 raise Conflict(f"another order has moved the closing of poll {poll.name} meanwhile")
             return self._close(stores, poll, order)
 
-        with self._giving_order("close", at, given_s, select, prepare, ask, write) as (before, poll, order):
+        with self._recording_transition("close", at, given_s, select, prepare, ask, write) as (before, poll, order):
             if poll.closed == before.closed:
                 wanted = target.command("close", "--at", times.utc(order.at_ms))
                 move = "" if poll.result or at else f": to move that, run {wanted}"
@@ -256,7 +256,7 @@ class PollControl:
         return poll
 
     @contextmanager
-    def _giving_order(
+    def _recording_transition(
         self,
         action: str,
         at: str | None,

@@ -43,7 +43,7 @@ def write(standing: Standing, pieces: Iterable[bytes], brand: Brand, output: Pat
     if not is_same:
         existing = [name for name in ("ballots.csv", *texts) if (folder / name).exists()]
         if existing:
-            raise UsageError(f"{folder / existing[0]} exists, and is not of this result", hint="choose a new folder")
+            raise UsageError(f"{folder / existing[0]} belongs to another result", hint="choose a new folder")
     try:
         outputs.make_folder(folder)
         with TemporaryDirectory(prefix=".poll-", dir=folder) as scratch:
