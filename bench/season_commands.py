@@ -15,11 +15,11 @@ from primetime.data.storage.hbase.reading_client import ReadingHbase
 def back_up(hbase: Hbase, folder: Path) -> None:
     importlib.import_module("primetime.data.backup.scheduled")  # each process loads what its command loads
     from primetime.data.archive.places import open_destination
-    from primetime.data.backup import pruning, snapshot, taking, vault
+    from primetime.data.backup import backup_set, pruning, taking, vault
 
     place = vault.Vault(open_destination(str(folder / "place"), ""), urlsafe_b64encode(bytes(32)).decode())
-    new = snapshot.Backup("season", time.time_ns() // 1_000_000)
-    snapshot.back_up(hbase, place, new, pruning.Retention(), taking.Options(), SILENT.progress)
+    new = backup_set.Backup("season", time.time_ns() // 1_000_000)
+    backup_set.back_up(hbase, place, new, pruning.Retention(), taking.Options(), SILENT.progress)
 
 
 def check_ledger(hbase: Hbase, folder: Path, prints: bool) -> None:

@@ -9,7 +9,7 @@ from primetime.cli.place_options import add_destination, place_of
 from primetime.core.parsing.quantities import count
 from primetime.core.plurals import plural
 from primetime.core.terminal.console import Console, table
-from primetime.data.backup import manifest, snapshot
+from primetime.data.backup import backup_set, manifest
 from primetime.data.backup.pruning import KEEP, KEEP_DAYS
 from primetime.topology import load
 from primetime.workflows.data import backup
@@ -92,7 +92,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     return 3 if result.taken.warnings else 0
 
 
-def _print(result: snapshot.Result, seconds: float, console: Console) -> None:
+def _print(result: backup_set.Result, seconds: float, console: Console) -> None:
     taken = result.taken
     backup = result.taken.backup
     for piece in taken.repaired:

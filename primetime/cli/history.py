@@ -13,8 +13,8 @@ from primetime.core.project_folder.git_checkout import SHOWN_DIGITS
 from primetime.core.records.history import Entry
 from primetime.core.terminal.console import Console, table
 from primetime.core.terminal.visible import Safe
+from primetime.data.backup import backup_set
 from primetime.data.backup import history as in_backups
-from primetime.data.backup import snapshot
 from primetime.inventory import backup_places
 from primetime.inventory.records import history
 from primetime.topology import Topology, load
@@ -64,7 +64,7 @@ def _print_entries(console: Console, entries: list[Entry]) -> None:
 
 def _from_backups(topology: Topology, arguments: argparse.Namespace) -> list[Entry]:
     vault = backup_places.vault_of(topology, *place_of(topology, arguments, "--from"))
-    snapshot.read(vault, topology.name)  # a place without backups is a mistake, not an empty history
+    backup_set.read(vault, topology.name)  # a place without backups is a mistake, not an empty history
     return in_backups.read(vault, topology.name)
 
 

@@ -9,7 +9,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.filesystem import outputs
 from primetime.core.messages.masking import masked
 from primetime.core.paths import PROJECT_FILE, REPO, project, project_of, using_project
-from primetime.core.records.steps import ERROR, FAILED, Step
+from primetime.core.records.steps import ERROR, FAILED, RecordedStep
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn import leftovers
 from primetime.project.git_history import Base, merge_base
@@ -46,7 +46,7 @@ def _run(arguments: argparse.Namespace, console: Console, junit: Path | None, ma
         report = replace(report, commit=base.commit)
         report = _try_the_change(report, base, hosts, arguments, console)
     except PrimetimeError as error:  # an earlier run's report must not stay
-        findings = Findings([Step("create", ERROR, said=(str(error),))])
+        findings = Findings([RecordedStep("create", ERROR, said=(str(error),))])
         _write(replace(report, found=findings), junit, markdown)
         raise
     _write(report, junit, markdown)

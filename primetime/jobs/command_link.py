@@ -25,10 +25,10 @@ from primetime.jobs.messages import (
     Line,
     Message,
     Outcome,
+    ProgressLine,
     Reply,
     Request,
     Stage,
-    Step,
     Stop,
 )
 
@@ -66,7 +66,7 @@ class CommandLink:
         self._send(Stage(""))
 
     def progress(self, text: str) -> None:
-        self._send(Step(text))
+        self._send(ProgressLine(text))
 
     def print(self, text: str) -> None:
         self._send(Line(text, is_notice=False))

@@ -14,7 +14,18 @@ from primetime.core.processes import interrupts, job_calls
 from primetime.inventory.model import Inventory
 from primetime.jobs import arguments, messages, relay
 from primetime.jobs.connection import OTHER_VERSION, Connection
-from primetime.jobs.messages import AlreadyRunning, Call, Failure, Line, Outcome, Reply, Request, Stage, Step, Stop
+from primetime.jobs.messages import (
+    AlreadyRunning,
+    Call,
+    Failure,
+    Line,
+    Outcome,
+    ProgressLine,
+    Reply,
+    Request,
+    Stage,
+    Stop,
+)
 
 
 class OtherVersion(Exception):
@@ -92,7 +103,7 @@ class Follower:
                     self._stage = name
                     if name:
                         self._stages.enter_context(self._reporter.stage(name))
-                case Step(text):
+                case ProgressLine(text):
                     self._progress(text)
                 case Line(text, is_notice) if text not in self._printed:
                     self._printed.add(text)

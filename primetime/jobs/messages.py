@@ -47,7 +47,7 @@ class Stage(_Message, frozen=True):
     name: str  # empty when the stage has succeeded
 
 
-class Step(_Message, frozen=True):
+class ProgressLine(_Message, frozen=True):
     text: str
 
 
@@ -101,7 +101,7 @@ class Obstacle(_Message, frozen=True):
 
 
 Outcome = Answer | Failure | Obstacle
-Message = Request | Stop | Reply | AlreadyRunning | Stage | Step | Line | Call | Outcome
+Message = Request | Stop | Reply | AlreadyRunning | Stage | ProgressLine | Line | Call | Outcome
 
 
 def encode(value: Any) -> bytes:

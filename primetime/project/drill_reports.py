@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from primetime.core.plurals import plural
-from primetime.core.records.steps import ERROR, FAILED, OK, Step
+from primetime.core.records.steps import ERROR, FAILED, OK, RecordedStep
 from primetime.core.terminal.visible import visible
 from primetime.project.role_matrix import junit
 from primetime.shows.drills import sentences
@@ -50,12 +50,12 @@ def _escaped(text: str) -> str:
     return re.sub(r"[\\`*_\[\]<>|&~$]", r"\\\g<0>", " ".join(text.split()))
 
 
-def steps_of(result: Result) -> list[Step]:
+def steps_of(result: Result) -> list[RecordedStep]:
     """A step that has not passed gets its line in the file, or that of the scenario."""
     places = {str(written): written.where for written in result.scenario.steps}
     steps = []
     for step in result.steps:
         messages = (step.message,) if step.message else ()
         place = places.get(step.step, result.scenario.where) if step.verdict in (FAILED, ERROR) else ""
-        steps.append(Step(visible(step.step), step.verdict, step.seconds, messages, place=place))
+        steps.append(RecordedStep(visible(step.step), step.verdict, step.seconds, messages, place=place))
     return steps

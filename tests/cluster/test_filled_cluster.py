@@ -10,7 +10,7 @@ import yaml
 
 from primetime.core.event import ulid
 from primetime.core.paths import PROJECT_VARIABLE, role_folders
-from primetime.data.backup import manifest, snapshot
+from primetime.data.backup import backup_set, manifest
 from primetime.data.storage.hbase import admin
 from primetime.inventory import backup_places
 from primetime.inventory.live import live
@@ -111,7 +111,7 @@ def read_backup(cluster: Cli, place: str) -> bytes:
     vault = backup_places.vault_of(topology, place, "")
     backup = manifest.read(vault, topology.name)
     parts = (*backup.shows.values(), *backup.tables.values(), *backup.warehouse.values())
-    return b" ".join(b" ".join(cell[:3]) for part in parts for cell in snapshot.cells_of(vault, part))
+    return b" ".join(b" ".join(cell[:3]) for part in parts for cell in backup_set.cells_of(vault, part))
 
 
 def find_places(cluster: Cli) -> dict[str, set[tuple[str, str]]]:

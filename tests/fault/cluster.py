@@ -18,9 +18,9 @@ from primetime.core.event import row_key, ulid
 from primetime.core.ssh import plain_command
 from primetime.data.storage.hbase import Hbase, HbaseUnavailable
 from primetime.inventory.providers import driver_for
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.plan import Plan
 from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.shows.rehearsal.run import rehearse
 from primetime.topology import load
 from roles.hbase.declared_tables import tables
@@ -203,7 +203,7 @@ class Rehearsal:
     def __init__(self, cluster: Cluster, plan: Plan) -> None:
         self._cluster, self._plan = cluster, plan
         self._sending = threading.Event()
-        self._certificate: Certificate | None = None
+        self._certificate: RehearsalReport | None = None
         self._error: Exception | None = None
         self._thread = threading.Thread(target=self._run, daemon=True)
         self.progress: list[str] = []
@@ -214,7 +214,7 @@ class Rehearsal:
         assert self._sending.wait(stretch(60)), f"the burst did not begin: {self.progress[-3:]}"
         assert self._error is None, self._error
 
-    def certificate(self) -> Certificate:
+    def certificate(self) -> RehearsalReport:
         """The certificate, when everything is read back or the plan's time for that is over."""
         self._thread.join(stretch(self._plan.seconds + self._plan.deadline_s * 2 + self._plan.stored_deadline_s + 120))
         assert not self._thread.is_alive(), f"the rehearsal hangs: {self.progress[-3:]}"

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from tests.fault.cluster import Cluster
 from tests.fault.faults import Fault
 from tests.support.servers.relay import Relay
@@ -79,7 +79,7 @@ def doubled(cluster: Cluster, _: object) -> str:
     return f"{proxy.sent} requests delivered twice so far, each answered 204 both times"
 
 
-def came_twice(certificate: Certificate) -> None:
+def came_twice(certificate: RehearsalReport) -> None:
     assert certificate.duplicates > MORE, f"{certificate.duplicates} duplicates"
     assert certificate.conflicts == 0
 
@@ -107,7 +107,7 @@ def both_kept(cluster: Cluster, _: object) -> str:
     return "both are in HBase under the id, one conflict"
 
 
-def one_conflict(certificate: Certificate) -> None:
+def one_conflict(certificate: RehearsalReport) -> None:
     assert certificate.conflicts == 1
 
 

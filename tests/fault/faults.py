@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from tests.fault.cluster import Cluster
 
 Step = Callable[[Cluster], object]
@@ -16,7 +16,7 @@ def nothing(_: Cluster) -> None:
     """A fault that ends by itself, or that notes nothing before."""
 
 
-def whatever(_: Certificate) -> None:
+def whatever(_: RehearsalReport) -> None:
     """A certificate that must be as every certificate."""
 
 
@@ -38,7 +38,7 @@ class Fault:
     undo: Step = nothing
     lasts_s: float = 0
     around: Callable[[Cluster], AbstractContextManager[object]] = nullcontext
-    certified: Callable[[Certificate], None] = whatever
+    certified: Callable[[RehearsalReport], None] = whatever
     quick: bool = False  # runs before each merge
     updates: int = 20_000
     batch: int = 10

@@ -13,7 +13,7 @@ from typing import Any
 
 from primetime.core.paths import REPO, cache
 from primetime.core.project_folder import git_checkout
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from tests.fault.matrix import ELSEWHERE, FAULTS
 
 COMMAND = "bin/primetime test --release --group fault"
@@ -36,7 +36,7 @@ and stored, and `ledger` found no problem.
 """
 
 
-def keep(fault: str, evidence: str, recovered_s: float, certificate: Certificate) -> None:
+def keep(fault: str, evidence: str, recovered_s: float, certificate: RehearsalReport) -> None:
     """Add a run of a fault that went well."""
     changed = subprocess.run(["git", "-C", str(REPO), "status", "--porcelain"], capture_output=True, text=True).stdout
     line = {

@@ -109,7 +109,7 @@ def test_the_host_undoes_it_by_itself_if_the_converge_dies(project):
 
 @pytest.mark.parametrize("line", ["MaxAuthTries 5", "PermitRootLogin no", "AllowUsers admin"])
 def test_a_member_without_a_key_reads_from_sshd_whether_root_may_log_in(project, line):
-    program = shlex.join(["bash", "-c", (REPO / "primetime/converge/login_guard.sh").read_text(), "guard"])
+    program = shlex.join(["bash", "-c", (REPO / "primetime/converge/lockout_watch.sh").read_text(), "guard"])
     file, folder = "/etc/ssh/sshd_config.d/trial.conf", "/run/trial-1"
     steps = f"{program} save {folder}; echo {line} >{file}; {program} inspect {folder} && echo open; rm {file}"
     assert on_host(project, steps).strip() == ("open" if "Tries" in line else line.lower())

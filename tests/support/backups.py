@@ -5,7 +5,7 @@ from base64 import urlsafe_b64encode
 from itertools import count
 
 from primetime.core.event import qualifier, row_key, ulid
-from primetime.data.backup import erasure_log, snapshot
+from primetime.data.backup import backup_set, erasure_log
 from primetime.data.backup.pruning import DAY_MS, Retention
 from primetime.data.backup.taking import NewBackup, Options
 from primetime.data.backup.vault import Vault
@@ -92,12 +92,12 @@ def back_up(
     topology: str = TOPOLOGY,
 ) -> NewBackup:
     """A backup on a `day`. Further ones on that day follow a second later."""
-    new = snapshot.Backup(topology, RECEIVED_MS + int(day * DAY_MS))
-    return snapshot.back_up(store, vault, new, Retention(keep, days), options or Options(), quiet).taken
+    new = backup_set.Backup(topology, RECEIVED_MS + int(day * DAY_MS))
+    return backup_set.back_up(store, vault, new, Retention(keep, days), options or Options(), quiet).taken
 
 
 def restored(vault: Vault, name: str = "", topology: str = TOPOLOGY) -> Store:
     """A new store with a backup, by default the newest."""
     store = Store()
-    snapshot.restore(store, vault, snapshot.read(vault, topology, name), quiet)
+    backup_set.restore(store, vault, backup_set.read(vault, topology, name), quiet)
     return store

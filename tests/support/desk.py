@@ -15,7 +15,7 @@ from selenium.webdriver.common.by import By
 from primetime.core.messages.progress import SILENT
 from primetime.inventory.providers import state_folder
 from primetime.shows.flow.firing_alerts import Alerts
-from primetime.shows.flow.vote_flow import Step
+from primetime.shows.flow.vote_flow import FlowStage
 from primetime.shows.stage.desk import orders, readings, session
 from tests.support.poll_studio import Studio
 from tests.support.waiting import CLUSTER_S, TIMEOUT_S, stretch, wait_for
@@ -85,7 +85,7 @@ class DeskStudio(Studio):
     def __init__(self, folder, server, patch, **options):
         super().__init__(folder, server, patch, **options)
         state_folder(self.topology).mkdir(parents=True)
-        self.steps = dict.fromkeys(("accepted", "stored", "counted"), Step("yes", "no event has waited"))
+        self.steps = dict.fromkeys(("accepted", "stored", "counted"), FlowStage("yes", "no event has waited"))
         self.lag_s = 0.0
         self.ended_orders = []
         self.printed = []

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.agents.shipper.spool_survey import survey
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.storage.spool.directory import Spool
 from primetime.shows.ledger import after_restore, check
 from primetime.shows.ledger.spool_survey import SurveyedSpool
@@ -47,8 +47,8 @@ def drop_events(hbase):
 
 
 def restore(hbase, vault, now_ms=2):
-    backup = snapshot.restore(hbase, vault, snapshot.read(vault, TOPOLOGY), len)
-    after_restore.correct(hbase, snapshot.cells_of(vault, backup.tables["ledger"]), backup.name, now_ms)
+    backup = backup_set.restore(hbase, vault, backup_set.read(vault, TOPOLOGY), len)
+    after_restore.correct(hbase, backup_set.cells_of(vault, backup.tables["ledger"]), backup.name, now_ms)
     after_restore.record_digests(hbase, vault, backup)
     assert after_restore.unreadable_events(hbase, backup, len) == []
     return hbase

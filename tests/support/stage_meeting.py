@@ -27,8 +27,8 @@ from primetime.shows.stage import actions, poller, room, scale_actions
 from primetime.shows.stage.cue_script import now_ms
 from primetime.shows.stage.phone_votes import START_MS, Audience, vote_event
 from primetime.shows.stage.poll_actions import with_poll_actions
+from primetime.workflows.control.page_state import Proof
 from primetime.workflows.control.session_state import announce_reset
-from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, order, phone_vote
 from tests.support.servers.redis_server import RedisServer

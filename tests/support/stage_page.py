@@ -8,7 +8,7 @@ import pytest
 from selenium.webdriver import ActionChains
 
 from primetime.shows.stage import act, poller
-from primetime.workflows.control.snapshot import Node, Poll, Proof
+from primetime.workflows.control.page_state import Node, Poll, Proof
 from tests.support.servers.stage import FakeReadings, Running
 from tests.support.waiting import wait_for
 

@@ -27,7 +27,7 @@ from primetime.converge.engine.member_step import MemberStep
 from primetime.converge.engine.progress import ProgressTracker
 from primetime.converge.engine.skip_dependents import Dependants
 from primetime.converge.guest import ServerSafetyNet
-from primetime.converge.login_guard import LoginGuard
+from primetime.converge.lockout_watch import LockoutWatch
 from primetime.converge.operation_names import operation_name
 from primetime.converge.project_code import running
 from primetime.converge.project_code.state import ProjectState
@@ -59,15 +59,15 @@ class Execution:
         order = state.get_op_order() if changes(predictions) else state.project_order
         installs = self._choose_installs(order)
         safety_net = ServerSafetyNet(state, predictions)
-        login_guard = LoginGuard(state)
+        lockout_watch = LockoutWatch(state)
         safety_net.begin()
-        state.before_command += [safety_net.before_command, login_guard.before_command]
+        state.before_command += [safety_net.before_command, lockout_watch.before_command]
         self._announce([*_in_order(order, installs), *order], predictions)
         with suppress(PyinfraError):  # no host remains
             self._run_phases(order, installs)
         self.tracker.failures.collect(state)
         self.tracker.save_durations()
-        undone = login_guard.end()
+        undone = lockout_watch.end()
         self.tracker.failures.put_back(state)
         return undone
 

@@ -33,7 +33,7 @@ def cover(host: Host) -> None:
         if is_exempt or not unit.endswith(".service"):
             continue
         if is_of_project(host.state, op_hash):
-            if unit not in SSHD:  # login_guard.py tries those changes
+            if unit not in SSHD:  # lockout_watch.py tries those changes
                 _cover(host, op_hash, unit, bool(given.get("restarted")), bool(given.get("reloaded")))
         elif unit in (FIREWALL, *SSHD) and given.get("restarted") and is_active(FIREWALL):  # else the host is new
             watch(unit).needs_login = not isinstance(host.connector, NamedLocalConnector)

@@ -19,7 +19,7 @@ from primetime.converge.project_code.state import ProjectState
 from primetime.converge.removal import record, refusals, steps
 from primetime.converge.removal.deletion_command import preview
 from primetime.converge.removal.record import Record
-from primetime.converge.removal.steps import HostChange, Phase, Step
+from primetime.converge.removal.steps import HostChange, Phase, RemovalOperation
 from primetime.converge.removal.withdrawals import Withdrawals
 from primetime.core.errors import PrimetimeError
 from primetime.inventory.model import Inventory
@@ -204,9 +204,9 @@ class Removals:
 
 
 @operation()
-def _run_step(step: Step) -> Generator[str | StringCommand]:
+def _run_step(step: RemovalOperation) -> Generator[str | StringCommand]:
     yield from step.commands
 
 
-def _key(step: Step) -> tuple[Phase, str, str]:
+def _key(step: RemovalOperation) -> tuple[Phase, str, str]:
     return step.phase, step.title, step.name

@@ -40,7 +40,7 @@ class Phase(IntEnum):
     END = 2  # sets aside the data of a member that has left, after which its move cannot be undone
 
 
-class Step(NamedTuple):
+class RemovalOperation(NamedTuple):
     """An operation. It belongs to the inventory group `group`, and is shown under the `title` of its deploy."""
 
     phase: Phase
@@ -58,7 +58,7 @@ class HostChange:
     `stays` has a (group, phrase) for each effect of a removed role that nothing undoes.
     """
 
-    steps: tuple[Step, ...]
+    steps: tuple[RemovalOperation, ...]
     during: Record
     after: Record
     kept: Mapping[str, str] = field(default_factory=dict)
@@ -179,11 +179,11 @@ def host_change(
 
     steps = [*_drains(inventory, node, before), *backup_steps(declared, query), *removals]
     for group in handed_over:
-        steps.append(Step(Phase.END, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
+        steps.append(RemovalOperation(Phase.END, f"Set the data of {label(group)} aside", (members.set_aside(group),)))
     if not all(map(is_built_in, removed_groups)):
         restore_commands = replaced.restore_commands(plan.needed.paths, query)
-        steps.append(Step(Phase.REMOVE, "Put back the replaced files", restore_commands))
-    steps.append(Step(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, query)))
+        steps.append(RemovalOperation(Phase.REMOVE, "Put back the replaced files", restore_commands))
+    steps.append(RemovalOperation(Phase.REMOVE, "Repair the modes of folders", _folder_modes(declared, query)))
 
     former_spool = "" if purge else before.spool
     after = plan.record(refusals.spool_of(inventory, node) or former_spool)
@@ -259,7 +259,7 @@ class _Plan:
             for path, kind in ownership.data(group, resources.data, self._during, None).items():
                 yield group, path, kind
 
-    def steps(self, preview: Preview) -> tuple[list[Step], dict[str, str]]:
+    def steps(self, preview: Preview) -> tuple[list[RemovalOperation], dict[str, str]]:
         """The steps, and the reason for each path that they keep. Roles share folders, so all have one preview."""
         paths = {path: kind for removal in self._removals for path, kind in removal.paths.items()}
         in_use = {path for resources in self.roles.values() for path in (*resources.paths, *resources.data)}
@@ -275,7 +275,7 @@ class _Plan:
             deletion_command = DeletionCommand(kinds, expected) if expected else None
             commands = tuple(_commands(removal, deletion_command))
             title = self._declared.titles.get(removal.owner, "Base")
-            steps.append(Step(removal.phase, removal.name, commands, removal.owner, title))
+            steps.append(RemovalOperation(removal.phase, removal.name, commands, removal.owner, title))
         return steps, outcome["kept"]
 
     def record(self, spool: str) -> Record:
@@ -330,19 +330,19 @@ def _commands(removal: _Removal, deletion_command: DeletionCommand | None) -> It
         yield f"! id {user} >/dev/null 2>&1 || userdel {user}"
 
 
-def backup_steps(declared: Declarations, query: Callable[[str], str]) -> tuple[Step, ...]:
+def backup_steps(declared: Declarations, query: Callable[[str], str]) -> tuple[RemovalOperation, ...]:
     """The step that copies the files which roles are about to overwrite, if there are any."""
     commands = replaced.backup_commands(declared.replaced, query)
-    return (Step(Phase.REMOVE, "Keep the files that roles replace", commands),) if commands else ()
+    return (RemovalOperation(Phase.REMOVE, "Keep the files that roles replace", commands),) if commands else ()
 
 
-def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[Step]:
+def _drains(inventory: Inventory, node: NodeSpec, before: Record) -> Iterator[RemovalOperation]:
     if refusals.must_drain(inventory, node, before):
         retention_s = refusals.segment_retention_s(inventory, node)
-        yield Step(Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool, retention_s),))
+        yield RemovalOperation(Phase.DRAIN, "Drain the spool", (drains.drain_spool(before.spool, retention_s),))
     loses_regionserver = "hbase_regionserver" in refusals.removed_roles(node, before)
     if loses_regionserver and inventory.topology.in_group("hbase_regionserver"):
-        yield Step(Phase.DRAIN, "Move the regions to other hosts", (drains.move_regions(node.name),))
+        yield RemovalOperation(Phase.DRAIN, "Move the regions to other hosts", (drains.move_regions(node.name),))
 
 
 def _stale(unused: Resources, has_volumes: bool) -> Resources:

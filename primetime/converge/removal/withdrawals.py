@@ -38,7 +38,7 @@ from primetime.converge.removal.places import Places
 from primetime.converge.removal.premises import HostPremises
 from primetime.converge.removal.readers import Readers
 from primetime.converge.removal.record import UNITS, Record, Resources
-from primetime.converge.removal.steps import HostChange, Phase, Step
+from primetime.converge.removal.steps import HostChange, Phase, RemovalOperation
 from primetime.rolespec.built_in import is_built_in
 
 NAMED_ITEMS = 3
@@ -268,7 +268,7 @@ class Withdrawals:
         for (op_hash, place), chosen in in_the_way.items():
             early.clear_before(op_hash, place, chosen)
 
-    def _list_steps(self) -> Iterator[Step]:
+    def _list_steps(self) -> Iterator[RemovalOperation]:
         """Units go before the roles, to free their ports. The last step tries again what an earlier one has left."""
         units = self._with_verdict(STOPS)
         others = self._with_verdict(GOES)
@@ -321,7 +321,7 @@ class Withdrawals:
         return {key: each.item for key, each in self._declared.items()}
 
 
-def _step(phase: Phase, chosen: Mapping[str, Item], command: Withdrawal) -> Step:
+def _step(phase: Phase, chosen: Mapping[str, Item], command: Withdrawal) -> RemovalOperation:
     labels = [item["label"] for item in chosen.values()]
     more = f" and {len(labels) - NAMED_ITEMS} more" if len(labels) > NAMED_ITEMS else ""
-    return Step(phase, f"Remove {', '.join(labels[:NAMED_ITEMS])}{more}", (command,))
+    return RemovalOperation(phase, f"Remove {', '.join(labels[:NAMED_ITEMS])}{more}", (command,))

@@ -17,7 +17,7 @@ StepResult = tuple[str, Sequence[str]]  # a verdict, and a sentence for each fin
 
 
 @dataclass(frozen=True)
-class Step:
+class RecordedStep:
     """The result of one step, with a sentence for each finding in `said`. `evidence` has lines from its hosts."""
 
     name: str
@@ -38,14 +38,14 @@ def _as_error(error: PrimetimeError) -> StepResult:
 
 def run_step(
     name: str, action: Callable[[], StepResult], judge: Callable[[PrimetimeError], StepResult] = _as_error
-) -> Step:
+) -> RecordedStep:
     """Run and time an action. `judge` gives the result of one that raises PrimetimeError."""
     began = time.monotonic()
     try:
         verdict, messages = action()
     except PrimetimeError as error:
         verdict, messages = judge(error)
-    return Step(name, verdict, round(time.monotonic() - began, 1), tuple(messages))
+    return RecordedStep(name, verdict, round(time.monotonic() - began, 1), tuple(messages))
 
 
 def worst(verdicts: Iterable[str]) -> str:
@@ -54,7 +54,7 @@ def worst(verdicts: Iterable[str]) -> str:
     return next((verdict for verdict in (FAILED, ERROR) if verdict in present), OK)
 
 
-def proof(steps: Iterable[Step]) -> Verdict:
+def proof(steps: Iterable[RecordedStep]) -> Verdict:
     """The verdict of the steps that were not skipped. One that could not run has proved nothing."""
     steps = list(steps)
 

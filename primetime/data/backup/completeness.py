@@ -6,8 +6,8 @@ from collections import Counter
 
 from primetime.core.plurals import plural
 from primetime.core.records.verdict import Verdict
+from primetime.data.backup.backup_set import cells_of
 from primetime.data.backup.manifest import Backup
-from primetime.data.backup.snapshot import cells_of
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.tables.ledger import TABLE, rows_of, without_covered
 

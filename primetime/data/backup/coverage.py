@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from primetime.data.backup import imported, left_out, polls
+from primetime.data.backup.backup_set import cells_of
 from primetime.data.backup.cells import StoredCell, scanned
 from primetime.data.backup.erased_cells import without
 from primetime.data.backup.manifest import Backup, Part
-from primetime.data.backup.snapshot import cells_of
 from primetime.data.backup.taking import NOTES, read_states
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.hbase import Hbase

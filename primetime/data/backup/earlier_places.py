@@ -14,7 +14,7 @@ from primetime.core import error_text, notices
 from primetime.core.errors import PrimetimeError
 from primetime.core.plurals import plural
 from primetime.data.archive.places import Destination
-from primetime.data.backup import erasure_log, key_chain, lifecycle, locations, lock, manifest, snapshot
+from primetime.data.backup import backup_set, erasure_log, key_chain, lifecycle, locations, lock, manifest
 from primetime.data.backup.locations import Location
 from primetime.data.backup.manifest import Backup
 from primetime.data.backup.pruning import Retention, prune
@@ -49,7 +49,7 @@ def prune_all(
 
 def _prune(vault: Vault, newest: Backup, names_in_present: list[str]) -> int:
     topology = newest.topology
-    snapshot.require_key(vault, topology)
+    backup_set.require_key(vault, topology)
     key_chain.require_newest(vault, topology)
     with lock.hold_lock(vault.place, topology) as held_lock:
         if names := manifest.names(vault, topology):

@@ -22,7 +22,16 @@ from primetime.core.files import write_text
 from primetime.core.messages import journal
 from primetime.core.plurals import plural
 from primetime.data.archive.places import BucketAccess, Destination, open_destination, read_keys
-from primetime.data.backup import drills, earlier_places, history, key_chain, known_places, left_out, manifest, snapshot
+from primetime.data.backup import (
+    backup_set,
+    drills,
+    earlier_places,
+    history,
+    key_chain,
+    known_places,
+    left_out,
+    manifest,
+)
 from primetime.data.backup.locations import AccessKey, Location
 from primetime.data.backup.lock import Busy
 from primetime.data.backup.pruning import Retention
@@ -101,7 +110,7 @@ def _back_up(vault: Vault, config: Config, folder: Path, began_s: float) -> list
         known_places.recording(hbase, vault.place, config.topology, config.to, config.region),
     ):
         known_places.check(hbase, vault.place, config.topology, config.to, warnings.append)
-        result = snapshot.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, journal.write)
+        result = backup_set.back_up(hbase, vault, new, Retention(config.keep, config.keep_days), options, journal.write)
         warnings += earlier_places.prune_all(
             hbase, vault, result.taken.backup, config.earlier, partial(_open_earlier, folder)
         )

@@ -14,7 +14,7 @@ from primetime.core import html, version
 from primetime.core.records.verdict import Verdict
 from primetime.drivers.aws import regions
 from primetime.project.aws_trial.declaration import LIFETIME
-from primetime.project.aws_trial.steps import Step
+from primetime.project.aws_trial.steps import TrialStep
 from primetime.project.aws_trial.trial import CALLS, Trial
 from primetime.topology import cloud_of
 
@@ -30,7 +30,7 @@ _CODE = re.compile(r"[A-Za-z. ]+(\d{1,3}[A-Za-z.]*)?")
 
 
 class Result(NamedTuple):
-    step: Step
+    step: TrialStep
     verdict: Verdict
     seconds: float = 0
 

@@ -14,7 +14,7 @@ from primetime.drivers.aws.errors import AwsError
 from primetime.project.aws_trial import cleanup, declaration, report
 from primetime.project.aws_trial.declaration import LIFETIME, Scale
 from primetime.project.aws_trial.report import Result
-from primetime.project.aws_trial.steps import STEPS, Step
+from primetime.project.aws_trial.steps import STEPS, TrialStep
 from primetime.project.aws_trial.trial import Trial
 from primetime.providers.ec2.planning import preview
 from primetime.providers.ec2.resources.existing import Aws
@@ -75,7 +75,7 @@ def run(trial: Trial, reporter: Reporter) -> list[Result]:
     return list(results.values())
 
 
-def _attempt(step: Step, trial: Trial, reporter: Reporter) -> Result:
+def _attempt(step: TrialStep, trial: Trial, reporter: Reporter) -> Result:
     def action() -> StepResult:
         with reporter.stage(step.name):
             unknown = step.run(trial)

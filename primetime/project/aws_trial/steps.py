@@ -220,7 +220,7 @@ def delete_cluster(trial: Trial) -> None:
     trial.run("down", "--yes", "--purge", "--during-show")
 
 
-class Step(NamedTuple):
+class TrialStep(NamedTuple):
     """`needs` names the step that must not have failed."""
 
     name: str
@@ -230,20 +230,22 @@ class Step(NamedTuple):
 
 
 STEPS = (
-    Step("plan", "the quotas fit, and a role with the printed policy can plan", grant_policy),
-    Step("certificate", "a chain of realistic size is stored", store_certificate, "plan"),
-    Step("up", "all hosts configure themselves", create_cluster, "certificate"),
-    Step(
+    TrialStep("plan", "the quotas fit, and a role with the printed policy can plan", grant_policy),
+    TrialStep("certificate", "a chain of realistic size is stored", store_certificate, "plan"),
+    TrialStep("up", "all hosts configure themselves", create_cluster, "certificate"),
+    TrialStep(
         "address", "from a new address, the probe arrives, verify passes and no step remains", change_controllers, "up"
     ),
-    Step("crowd", "idle connections each carry an event, and EC2 drops no packet", send_crowd, "address"),
-    Step("show", "the calendar starts the show's collectors, and all are healthy", begin_show, "address"),
-    Step("member", "a member is lost on air and replaced, and its unshipped events are stored", lose_member, "show"),
-    Step(
+    TrialStep("crowd", "idle connections each carry an event, and EC2 drops no packet", send_crowd, "address"),
+    TrialStep("show", "the calendar starts the show's collectors, and all are healthy", begin_show, "address"),
+    TrialStep(
+        "member", "a member is lost on air and replaced, and its unshipped events are stored", lose_member, "show"
+    ),
+    TrialStep(
         "store",
         "the cluster parks and wakes, a store passes verify, and backup and ledger have all events",
         restart_store,
         "address",
     ),
-    Step("down", "down leaves nothing with the topology's tag", delete_cluster, "up"),
+    TrialStep("down", "down leaves nothing with the topology's tag", delete_cluster, "up"),
 )

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from xml.etree import ElementTree
 
 from primetime.core.messages.masking import masked
-from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, RecordedStep
 from primetime.project.role_matrix.case import Outcome
 from primetime.project.role_matrix.steps import JUNIT_TAGS, Suite
 from primetime.verify.result import Result
 
-UNFINISHED = Step("runs to its end", ERROR, said=("see its output",))
+UNFINISHED = RecordedStep("runs to its end", ERROR, said=("see its output",))
 _NOT_XML = re.compile("[^\t\n\x20-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 
 
@@ -27,10 +27,10 @@ def report(outcomes: Sequence[Outcome]) -> str:
 
 def of_checks(results: Sequence[Result]) -> str:
     """The XML document of `verify`: a suite for each role on a host. Operations without drift are one test."""
-    suites: dict[tuple[str, str], list[Step]] = defaultdict(list)
+    suites: dict[tuple[str, str], list[RecordedStep]] = defaultdict(list)
     for result in dict.fromkeys(results):
         messages = () if result.passed else tuple(filter(None, (result.why or result.check, result.details)))
-        check = Step(result.check, _verdict_of(result), result.seconds, messages, place=result.place)
+        check = RecordedStep(result.check, _verdict_of(result), result.seconds, messages, place=result.place)
         suites[result.node or "all", result.role].append(check)
     named = [(f"{node}: {role}", f"{node}.{role}", steps) for (node, role), steps in sorted(suites.items())]
     return document(named, "verify")
@@ -56,7 +56,7 @@ def document(suites: Sequence[Suite], title: str = "validate") -> str:
     return f'<?xml version="1.0" encoding="utf-8"?>\n{ElementTree.tostring(root, encoding="unicode")}\n'
 
 
-def _counts(steps: Sequence[Step]) -> dict[str, str]:
+def _counts(steps: Sequence[RecordedStep]) -> dict[str, str]:
     def how_many(verdict: str) -> str:
         return str(sum(step.verdict == verdict for step in steps))
 
@@ -69,7 +69,7 @@ def _counts(steps: Sequence[Step]) -> dict[str, str]:
     }
 
 
-def _test(suite: ElementTree.Element, where: str, step: Step) -> None:
+def _test(suite: ElementTree.Element, where: str, step: RecordedStep) -> None:
     name = _NOT_XML.sub("?", masked(step.name))
     test = ElementTree.SubElement(suite, "testcase", classname=where, name=name, time=f"{step.seconds:.1f}")
     if step.place:

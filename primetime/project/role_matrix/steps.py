@@ -17,7 +17,7 @@ from xml.etree import ElementTree
 
 from primetime.core.paths import RUN, child_environment
 from primetime.core.processes.subprocesses import dies_with_parent
-from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, RecordedStep, StepResult
 from primetime.drivers.nspawn import leftovers
 from primetime.rolespec import always_runs
 from primetime.rolespec.built_in import is_built_in
@@ -28,7 +28,7 @@ LAST_LINES = 12
 MAX_DETAILS = 60  # lines of one failed check in the log; JUnit has all
 
 
-Suite = tuple[str, str, Sequence[Step]]  # in JUnit: its name, the class name of its tests, and these
+Suite = tuple[str, str, Sequence[RecordedStep]]  # in JUnit: its name, the class name of its tests, and these
 
 
 @dataclass(frozen=True)
@@ -106,11 +106,11 @@ def verify(cluster: Cluster) -> StepResult:
 def checks_of(cluster: Cluster) -> tuple[Suite, ...]:
     """The checks that the step `verify` has run."""
 
-    def step(test: ElementTree.Element) -> Step:
+    def step(test: ElementTree.Element) -> RecordedStep:
         verdict = next((verdict for verdict, tag in JUNIT_TAGS.items() if test.find(tag) is not None), OK)
         messages = tuple(line for part in test for line in (part.text or "").splitlines())
         place = f"{test.get('file')}:{test.get('line')}" if test.get("file") else ""
-        return Step(test.attrib["name"], verdict, float(test.attrib["time"]), messages, place=place)
+        return RecordedStep(test.attrib["name"], verdict, float(test.attrib["time"]), messages, place=place)
 
     suites = ElementTree.parse(cluster.checks_file).getroot() if cluster.checks_file.exists() else ()
     return tuple((suite.attrib["name"], suite[0].attrib["classname"], list(map(step, suite))) for suite in suites)

@@ -16,7 +16,7 @@ from primetime.core import waiting
 from primetime.core.errors import PrimetimeError
 from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step, StepResult, run_step
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, RecordedStep, StepResult, run_step
 from primetime.data.storage.hbase import Hbase
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
@@ -50,7 +50,7 @@ class Limits:
 class Findings:
     """The results of a trial. None is a value that was not measured."""
 
-    steps: list[Step] = field(default_factory=list)
+    steps: list[RecordedStep] = field(default_factory=list)
     changes: list[dict[str, str]] = field(default_factory=list)  # as in the result of `converge`
     actions: list[services.Action] = field(default_factory=list)
     acknowledged: int | None = None
@@ -100,7 +100,7 @@ class Trial:
             else:
                 self._step("destroy", self._destroy)
         done = {step.name: step for step in findings.steps}
-        findings.steps = [done.get(name, Step(name, SKIPPED)) for name in STEPS]
+        findings.steps = [done.get(name, RecordedStep(name, SKIPPED)) for name in STEPS]
         return findings
 
     def _step(self, name: str, action: Callable[[], StepResult]) -> bool:
@@ -140,14 +140,18 @@ class Trial:
         before = self.change.before
         both = (self.change.after, before)
         if not before.hosts("collector"):
-            self.found.steps += [Step(name, SKIPPED, said=("the topology has no collector",)) for name in STEPS[2:4]]
+            self.found.steps += [
+                RecordedStep(name, SKIPPED, said=("the topology has no collector",)) for name in STEPS[2:4]
+            ]
             return self._step("change", self._apply)
         hbase = partial(addresses.hbase, both) if before.hosts("shipper") and before.hosts(addresses.GATEWAY) else None
         versions = [before]  # until the change begins, the other one's ports may belong to other services
         with SteadyPhones(SHOW, partial(addresses.entrances, versions), hbase, BATCH) as phones:
             if not phones.wait_until_accepted(FIRST_S) or (hbase and not phones.wait_until_stored(FIRST_S)):
                 problem = "stores no event" if phones.acknowledged else f"accepts no event: {phones.problem}"
-                self.found.steps.append(Step("change", ERROR, said=(f"before the change, the cluster {problem}",)))
+                self.found.steps.append(
+                    RecordedStep("change", ERROR, said=(f"before the change, the cluster {problem}",))
+                )
                 return False
             began = time.monotonic()
             versions.append(self.change.after)

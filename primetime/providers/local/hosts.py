@@ -41,7 +41,7 @@ class RepairsNetwork(Protocol):
 
 
 @dataclass(frozen=True)
-class Step:
+class HostDifference:
     """A difference between the declared and the existing hosts, and the action that removes it."""
 
     action: str  # "create", "resize", "replace" or "start"
@@ -55,26 +55,26 @@ class Step:
         return f"{self.action} {self.node.name} ({self.node.memory_mb} MiB: {', '.join(self.roles)})"
 
 
-def plan(topology: Topology, found: dict[str, str]) -> list[Step]:
+def plan(topology: Topology, found: dict[str, str]) -> list[HostDifference]:
     """Steps from the existing hosts (node name → libcloud state) to the declared ones."""
     steps, resized = [], host_differences.resized(topology)
     for node in topology.nodes:
         if node.name in found and node.name in resized:
-            steps.append(Step("resize", node, resized[node.name]))
+            steps.append(HostDifference("resize", node, resized[node.name]))
         roles = topology.written_roles.get(topology.group_of(node), ())
         if node.name not in found:
-            steps.append(Step("create", node, roles=roles))
+            steps.append(HostDifference("create", node, roles=roles))
         elif found[node.name] != "running":
-            steps.append(Step("start", node, roles=roles))
+            steps.append(HostDifference("start", node, roles=roles))
     return steps
 
 
-def plan_replacements(topology: Topology) -> list[Step]:
+def plan_replacements(topology: Topology) -> list[HostDifference]:
     """The further steps of `up --yes`."""
     reasons = {cluster_record.read(topology, REPLACING): "interrupted"}
     for name, release in host_differences.outdated(topology).items():
         reasons[name] = f"{release} to {topology.image}, with its data"
-    return [Step("replace", node, reasons[node.name]) for node in topology.nodes if node.name in reasons]
+    return [HostDifference("replace", node, reasons[node.name]) for node in topology.nodes if node.name in reasons]
 
 
 def existing_states(topology: Topology) -> dict[str, str]:
@@ -140,7 +140,7 @@ def up(topology: Topology, progress: Progress, *, wait: bool = True, plain: bool
     return len({step.node.name for step in (*resizes, *steps)})
 
 
-def _resize(topology: Topology, driver: Any, steps: list[Step], progress: Progress) -> None:
+def _resize(topology: Topology, driver: Any, steps: list[HostDifference], progress: Progress) -> None:
     """Give running hosts their new limits without a restart. NotAsDeclared, before any change, if one would not fit."""
     if not steps or not isinstance(driver, Resizes):
         return
@@ -194,7 +194,7 @@ def _ordinary_layers(
 
 def _apply_steps(
     driver: Any,
-    steps: list[Step],
+    steps: list[HostDifference],
     image: Any,
     pool: ThreadPoolExecutor,
     progress: Progress,
@@ -209,7 +209,7 @@ def _apply_steps(
         return
     nodes = {node.name: node for node in driver.list_nodes()}
 
-    def take(step: Step) -> None:
+    def take(step: HostDifference) -> None:
         progress(str(step))
         if step.action == "create":
             size = driver.ex_size(step.node.memory_mb, step.node.cpus, step.node.cpu_weight)
@@ -240,7 +240,7 @@ def _require_addresses(topology: Topology, driver: Any) -> None:
         )
 
 
-def _fetch_debs(steps: list[Step], image: Any, progress: Progress) -> None:
+def _fetch_debs(steps: list[HostDifference], image: Any, progress: Progress) -> None:
     """Download the packages of new hosts while they boot, if their image is on this machine."""
     if image is not None and "root" in image.extra:
         new = [step.node.groups for step in steps if step.action == "create"]

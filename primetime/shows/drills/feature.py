@@ -24,7 +24,7 @@ _SPELLING = "start a step with Given, When, Then or And, and a scenario with Sce
 
 
 @dataclass(frozen=True)
-class Step:
+class ScenarioStep:
     """A step as written, at `where` (file:line). `at_s` is its time, if it has one."""
 
     keyword: str
@@ -45,7 +45,7 @@ class Scenario:
     feature: str
     name: str
     where: str
-    steps: tuple[Step, ...]
+    steps: tuple[ScenarioStep, ...]
 
 
 def read(path: Path) -> list[Scenario]:
@@ -139,12 +139,12 @@ def _is_step(text: str) -> bool:
     return False
 
 
-def _step(compiled: Any, written: Any, source: _Source) -> Step:
+def _step(compiled: Any, written: Any, source: _Source) -> ScenarioStep:
     if "argument" in compiled:
         raise UsageError("no step takes a table or a block of text", hint="for a table, write Examples: above it")
     definition, values = steps.find(compiled["text"])
     at_s = values.pop("time", None)
-    return Step(written["keyword"].strip(), compiled["text"], source.at(written), definition, values, at_s)
+    return ScenarioStep(written["keyword"].strip(), compiled["text"], source.at(written), definition, values, at_s)
 
 
 def _contradictions(scenario: Scenario) -> Iterator[Problem]:

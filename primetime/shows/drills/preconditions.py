@@ -10,7 +10,7 @@ from primetime.inventory.providers import provider_of
 from primetime.rolespec import alerts
 from primetime.rolespec.dependencies import WAY_TO_STORE, label
 from primetime.shows.drills.changes import Changes
-from primetime.shows.drills.feature import Scenario, Step
+from primetime.shows.drills.feature import Scenario, ScenarioStep
 from primetime.shows.drills.steps import Kind
 from primetime.shows.drills.traffic import ReplayTraffic
 from primetime.topology import Topology, inventory_groups
@@ -66,11 +66,11 @@ def require_allowed(topology: Topology, scenarios: Sequence[Scenario], allow_fau
         raise PrimetimeError(f"{show.name} is on air until {show.until:%H:%M} UTC", hint="run the drill afterwards")
 
 
-def _steps(scenarios: Sequence[Scenario]) -> Iterator[Step]:
+def _steps(scenarios: Sequence[Scenario]) -> Iterator[ScenarioStep]:
     return (step for scenario in scenarios for step in scenario.steps)
 
 
-def _require_step(step: Step, topology: Topology, groups: set[str]) -> None:
+def _require_step(step: ScenarioStep, topology: Topology, groups: set[str]) -> None:
     run = step.definition.run
     values = step.values
     if step.definition.needs and step.definition.needs not in groups:

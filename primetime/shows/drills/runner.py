@@ -18,7 +18,7 @@ from primetime.shows.drills import polls
 from primetime.shows.drills.changes import Changes
 from primetime.shows.drills.checks import Observations
 from primetime.shows.drills.cluster import LOOK_UP_S, RECOVERY_S, Cluster
-from primetime.shows.drills.feature import Scenario, Step
+from primetime.shows.drills.feature import Scenario, ScenarioStep
 from primetime.shows.drills.live_counts import LiveCounts
 from primetime.shows.drills.sentences import clock
 from primetime.shows.drills.steps import Kind
@@ -102,7 +102,7 @@ class _Run:
         traffic = list(self._traffic.values())
         self._seen = Observations(cluster, phones, counts, self._progress, zero, (zero, zero), traffic)
 
-    def _prepare_traffic(self, number: int, step: Step) -> None:
+    def _prepare_traffic(self, number: int, step: ScenarioStep) -> None:
         self._traffic[number] = step.definition.run(self._cluster, **self._values(step))
 
     def _play(self, seen: Observations) -> None:
@@ -136,10 +136,10 @@ class _Run:
 
         self._record(len(self._scenario.steps), AFTER, repair, notes=repairs)
 
-    def _steps(self, *kinds: Kind) -> list[tuple[int, Step]]:
+    def _steps(self, *kinds: Kind) -> list[tuple[int, ScenarioStep]]:
         return [(number, step) for number, step in enumerate(self._scenario.steps) if step.definition.kind in kinds]
 
-    def _values(self, step: Step) -> dict[str, Any]:
+    def _values(self, step: ScenarioStep) -> dict[str, Any]:
         return {key: self._polls.get(value, value) if key == "poll" else value for key, value in step.values.items()}
 
     def _wait(self, seen: Observations, until: float, what: str) -> None:
@@ -148,7 +148,7 @@ class _Run:
             self._progress(f"waiting until {clock(until - seen.zero)} for: {what}")
             waiting.pause(remaining_s)
 
-    def _run_step(self, number: int, step: Step, seen: Observations) -> None:
+    def _run_step(self, number: int, step: ScenarioStep, seen: Observations) -> None:
         kind = step.definition.kind
         began = time.monotonic()
         if kind is Kind.TRAFFIC:

@@ -16,7 +16,7 @@ from primetime.core.filesystem import file_lock
 from primetime.core.paths import home
 from primetime.core.plurals import plural
 from primetime.data.archive.places import VERSIONS_END, keeps_versions
-from primetime.data.backup import erasure_log, locations, manifest, snapshot
+from primetime.data.backup import backup_set, erasure_log, locations, manifest
 from primetime.data.backup.known_places import OTHER_SETS, visible_set
 from primetime.data.backup.locations import Location, address_of
 from primetime.data.backup.vault import Vault
@@ -129,7 +129,7 @@ def _in_each(topology: Topology, places: Mapping[str, Place], action: Callable[[
             # An empty folder may be a disk that is not mounted, or a path of another machine.
             if address not in backup_places.known_locations(topology) and not manifest.names(vault, topology.name):
                 raise PrimetimeError(f"this machine sees no backups of {topology.name} there")
-            snapshot.require_key(vault, topology.name)
+            backup_set.require_key(vault, topology.name)
             action(address, vault)
         except (PrimetimeError, LibcloudError, OSError) as error:
             failures.append(f"{address}: {error_text.describe(error)}")

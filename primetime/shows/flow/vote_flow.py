@@ -30,14 +30,14 @@ READINGS = (BEFORE, AFTER, SHIPPER, SHIPPER_AFTER)
 PAGES = (*READINGS, vote_losses.HISTORY)
 
 
-class Step(NamedTuple):
+class FlowStage(NamedTuple):
     """The state of one step of the votes' way, and its evidence."""
 
     state: str
     detail: str
 
 
-def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
+def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, FlowStage]:
     """The steps `accepted`, `stored` and `counted`, as far as the `declared` groups have them."""
     now = _read_growth(nodes)
     history = vote_losses.read_history(nodes)
@@ -50,12 +50,12 @@ def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, Step]:
     for name, step in steps.items():
         loss = _find_loss(name, now, history, has_live_counts)
         if loss:
-            steps[name] = _worst(Step(loss.state, loss.describe()), step)
+            steps[name] = _worst(FlowStage(loss.state, loss.describe()), step)
     if COUNTED in steps and (spoilt := _judge_quiet_polls(nodes, history or now)):
         steps[COUNTED] = _worst(spoilt, steps[COUNTED])
     gaps = poll_gains.describe_gaps([_samples(node, AFTER) for node in nodes])
     if COUNTED in steps and gaps:
-        steps[COUNTED] = _worst(Step(LATE, _join_reasons(gaps)), steps[COUNTED])
+        steps[COUNTED] = _worst(FlowStage(LATE, _join_reasons(gaps)), steps[COUNTED])
     return steps
 
 
@@ -100,7 +100,7 @@ def _find_loss(name: str, now: Growth, history: Growth | None, has_live_counts: 
     return recent or (present if present and present.share > verdicts.MOST else None)
 
 
-def _judge_quiet_polls(nodes: Sequence[Health], growth: Growth) -> Step | None:
+def _judge_quiet_polls(nodes: Sequence[Health], growth: Growth) -> FlowStage | None:
     """While a poll gets no vote, its earlier ones decide."""
     arrived = growth.sums(verdicts.VOTES, *verdicts.POLL)
     details = []
@@ -112,23 +112,23 @@ def _judge_quiet_polls(nodes: Sequence[Health], growth: Growth) -> Step | None:
             details.append(f"{poll.name}: {100 * share:.0f} % failed so far, mostly because {reason}")
     if not details:
         return None
-    return Step(PARTLY if growth.total(verdicts.COUNTED_VOTES) else NO, _join_reasons(details))
+    return FlowStage(PARTLY if growth.total(verdicts.COUNTED_VOTES) else NO, _join_reasons(details))
 
 
-def _worst(*steps: Step) -> Step:
+def _worst(*steps: FlowStage) -> FlowStage:
     state = min((step.state for step in steps), key=verdicts.STATES.index)
-    return Step(state, "; ".join(dict.fromkeys(step.detail for step in steps)))
+    return FlowStage(state, "; ".join(dict.fromkeys(step.detail for step in steps)))
 
 
-def _judge_intake(nodes: Sequence[Health], now: Growth) -> Step:
+def _judge_intake(nodes: Sequence[Health], now: Growth) -> FlowStage:
     collectors = _having(nodes, "collector")
     if not collectors:
-        return Step(NO, "no collector runs")
+        return FlowStage(NO, "no collector runs")
     if outage := _find_outage(nodes, ("balancer", "collector")):
         return outage
     unread = [node for node in collectors if not (_samples(node, BEFORE) and _samples(node, AFTER))]
     if unread == collectors:
-        return Step(UNKNOWN, "no collector reports its metrics")
+        return FlowStage(UNKNOWN, "no collector reports its metrics")
     unverified = round(now.total(verdicts.UNVERIFIED_EVENTS))
     valid = round(now.total(verdicts.EVENTS)) - unverified
     refused = round(now.total(verdicts.REFUSED_REQUESTS))
@@ -147,27 +147,29 @@ def _judge_intake(nodes: Sequence[Health], now: Growth) -> Step:
         state = UNKNOWN
     else:
         state = YES if valid else IDLE
-    return Step(state, f"{', '.join(details)}; {_join_reasons(problems) or plural(len(collectors), 'ready collector')}")
+    return FlowStage(
+        state, f"{', '.join(details)}; {_join_reasons(problems) or plural(len(collectors), 'ready collector')}"
+    )
 
 
-def _judge_sink(nodes: Sequence[Health], name: str, growth: Growth) -> Step:
+def _judge_sink(nodes: Sequence[Health], name: str, growth: Growth) -> FlowStage:
     outage = _find_outage(nodes, (*verdicts.NEEDED[name], "shipper"))
     if outage and outage.state == NO:
         return outage
     steps = {health.node.name: _judge_shipper(health, verdicts.SINKS[name]) for health in _having(nodes, "shipper")}
     for node in (health.node for health in nodes):
         if unshipped.lacks_shipper(node.groups):
-            steps[node.name] = Step(NO, f"{node.name} has a collector without a shipper")
+            steps[node.name] = FlowStage(NO, f"{node.name} has a collector without a shipper")
     step = _join_shippers(steps, growth)
     if outage and step.state in (YES, IDLE):
         return outage
     return _worst(outage, step) if outage else step
 
 
-def _join_shippers(steps: dict[str, Step], growth: Growth) -> Step:
+def _join_shippers(steps: dict[str, FlowStage], growth: Growth) -> FlowStage:
     """One step from that of each host. It names the share of the events that arrive at the troubled ones."""
     if not steps:
-        return Step(UNKNOWN, "no shipper runs")
+        return FlowStage(UNKNOWN, "no shipper runs")
     states = {step.state for step in steps.values()}
     state = min(states, key=verdicts.STATES.index)
     if state in (YES, IDLE):
@@ -180,31 +182,31 @@ def _join_shippers(steps: dict[str, Step], growth: Growth) -> Step:
     affected = sum(events.get((name,), 0) for name in troubled)
     if affected:
         detail += f"; that concerns {100 * affected / sum(events.values()):.0f} % of the events"
-    return Step(state, detail)
+    return FlowStage(state, detail)
 
 
-def _judge_shipper(node: Health, sink: str) -> Step:
+def _judge_shipper(node: Health, sink: str) -> FlowStage:
     samples, name = _samples(node, SHIPPER), node.node.name
     lag_s, events, failing_s, last_s = (
         samples.get(f'primetime_shipper_{metric}{{sink="{sink}"}}')
         for metric in ("lag_seconds", "lag_events", "failing_seconds", "last_batch_timestamp_seconds")
     )
     if problem := node.problem_of("shipper"):
-        return Step(UNKNOWN if _is_silent(node) else NO, problem)
+        return FlowStage(UNKNOWN if _is_silent(node) else NO, problem)
     if lag_s is None:
-        return Step(UNKNOWN, f"{name}: the shipper reports nothing")
+        return FlowStage(UNKNOWN, f"{name}: the shipper reports nothing")
     is_moving = samples.get("primetime_shipper_report_timestamp_seconds", 0) - (last_s or 0) <= LATE_S
     backlog = f"{name}: about {plural(round(events or 0), 'event')} waiting for up to {lag_s:.0f} s"
     if failing_s:
-        return Step(NO, f"{backlog}, and writes have failed for {failing_s:.0f} s")
+        return FlowStage(NO, f"{backlog}, and writes have failed for {failing_s:.0f} s")
     if lag_s > LATE_S:
-        return Step(LATE if is_moving else NO, backlog)
+        return FlowStage(LATE if is_moving else NO, backlog)
     if samples.get(f'primetime_shipper_kept_segments{{sink="{sink}"}}'):
-        return Step(PARTLY, f"{name}: {verdicts.KEPT}")
-    return Step(YES if is_moving else IDLE, f"no event has waited for more than {LATE_S:g} s")
+        return FlowStage(PARTLY, f"{name}: {verdicts.KEPT}")
+    return FlowStage(YES if is_moving else IDLE, f"no event has waited for more than {LATE_S:g} s")
 
 
-def _find_outage(nodes: Sequence[Health], groups: Sequence[str]) -> Step | None:
+def _find_outage(nodes: Sequence[Health], groups: Sequence[str]) -> FlowStage | None:
     """The first group with too few working hosts, or else the first of which too few answer."""
     unknown = None
     for group in groups:
@@ -214,9 +216,9 @@ def _find_outage(nodes: Sequence[Health], groups: Sequence[str]) -> Step | None:
         problems = _problems(members, group)
         needed = len(members) // 2 + 1 if settings_classes()[group].quorum else 1
         if problems and len(members) - len(_failed(members, group)) < needed:
-            return Step(NO, _join_reasons(problems))
+            return FlowStage(NO, _join_reasons(problems))
         if problems and len(members) - len(problems) < needed:
-            unknown = unknown or Step(UNKNOWN, _join_reasons(problems))
+            unknown = unknown or FlowStage(UNKNOWN, _join_reasons(problems))
     return unknown
 
 

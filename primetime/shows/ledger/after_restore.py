@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from primetime.core.messages.progress import Progress
 from primetime.core.plurals import plural
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.backup.cells import StoredCell, batches
 from primetime.data.backup.manifest import Backup
 from primetime.data.backup.vault import Vault
@@ -65,14 +65,14 @@ def record_digests(hbase: Hbase, vault: Vault, backup: Backup) -> None:
     """List the events of a restored backup as stored, and write off the erased ones. Backups have no digests."""
     stored = Counter[str]()
     notes = digests.read_notes(hbase)
-    for row in _parse_rows(snapshot.cells_of(vault, backup.tables[TABLE])).values():
+    for row in _parse_rows(backup_set.cells_of(vault, backup.tables[TABLE])).values():
         stored.update(row.stored_by_show)
     for show, part in backup.shows.items():
-        cells = snapshot.cells_of(vault, part)
+        cells = backup_set.cells_of(vault, part)
         if backup.erased:
             cells = _write_off_erased(hbase, backup, show, cells)
             if receipts := backup.tables.get(f"receipts:{show}"):  # the first receipt may be in time
-                _note_erased_votes(hbase, backup, show, snapshot.cells_of(vault, receipts))
+                _note_erased_votes(hbase, backup, show, backup_set.cells_of(vault, receipts))
         digests.add_cells(hbase, f"backup/{part.digest[:16]}", show, cells)
         # HBase hides a restored cell that was deleted before, so the next check must read the show.
         digests.write_notes(hbase, show, {"listed": max(stored[show], notes[show].listed), "compared": -1})

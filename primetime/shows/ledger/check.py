@@ -30,9 +30,9 @@ from primetime.shows.ledger.report import Report
 from primetime.shows.ledger.segment_status import LOSS_KINDS, UNCERTAIN_LOSS, Accounts, Discrepancy
 from primetime.shows.ledger.spool_survey import SurveyedSpool
 from primetime.shows.ledger.stored_events import StoredEvents
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.ids import started_ms
 from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 
 TIMEOUT_S = 30.0
 
@@ -171,7 +171,7 @@ def _unchecked_sources(
 
 def _compare_runs(
     hbase: Hbase, folders: list[Path], stored: StoredEvents, every_id: bool, progress: Progress
-) -> tuple[list[Certificate], list[str]]:
+) -> tuple[list[RehearsalReport], list[str]]:
     """Return the certificates of the runs whose show was not deleted, and the runs that had only a spot check."""
     certificates = []
     sampled = []
@@ -186,7 +186,7 @@ def _compare_runs(
     return undeleted, sampled
 
 
-def _is_written_off(hbase: Hbase, stored: StoredEvents, run: Certificate) -> bool:
+def _is_written_off(hbase: Hbase, stored: StoredEvents, run: RehearsalReport) -> bool:
     """Whether `forget` or `ledger accept` explain the missing events of a run."""
     are_enough = len(digests.written_off(hbase, run.show)) >= run.missing * DIGEST_LENGTH
     return are_enough and not stored.compare(run.show).problem

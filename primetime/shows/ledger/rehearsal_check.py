@@ -12,10 +12,10 @@ from primetime.core.errors import PrimetimeError
 from primetime.core.event import CROCKFORD, SALTS, ULID, salt
 from primetime.data.storage.hbase import Hbase
 from primetime.shows.ledger.segment_status import Discrepancy
-from primetime.shows.rehearsal.certificate import Certificate, certify
 from primetime.shows.rehearsal.ids import RUN_LENGTH, event_id, started_ms
 from primetime.shows.rehearsal.read_back import StoredEvents
 from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport, certify
 from primetime.shows.rehearsal.worker_messages import ACKED
 
 MAX_FULL_READ_EVENTS = 100_000  # events of a run; they take a fraction of a second
@@ -38,7 +38,7 @@ def recent_runs(folder: Path, sources: Iterable[str], most: int) -> list[Path]:
     return own_runs[:most]
 
 
-def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], None]) -> list[Certificate]:
+def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], None]) -> list[RehearsalReport]:
     """A new certificate of each run. Runs recorded by an incompatible version are skipped with a message."""
     certificates = []
     for folder in folders:
@@ -54,14 +54,14 @@ def compare(folders: Sequence[Path], hbase: Hbase, progress: Callable[[str], Non
     return certificates
 
 
-def spot_checked(folder: Path, hbase: Hbase) -> Certificate | None:
+def spot_checked(folder: Path, hbase: Hbase) -> RehearsalReport | None:
     """The first certificate of a large run, if it found all events and HBase still has a drawn one of each salt.
 
     This notices the loss of a region, a table or a show. Returns None if the whole run must be read.
     """
     try:
         record = Record.load(folder)
-        certificate = Certificate.load(folder / "certificate.json")
+        certificate = RehearsalReport.load(folder / "certificate.json")
     except (PrimetimeError, OSError, ValueError, TypeError):
         return None
     if certificate.missing or certificate.acked <= MAX_FULL_READ_EVENTS:
@@ -82,7 +82,7 @@ def _one_of_each_salt(record: Record) -> list[int]:
     return list(drawn.values())
 
 
-def problems(certificates: Iterable[Certificate]) -> list[Discrepancy]:
+def problems(certificates: Iterable[RehearsalReport]) -> list[Discrepancy]:
     """Missing events of these runs. Certificates name only some of the ids; the rest is one problem."""
     discrepancies = []
     for certificate in certificates:

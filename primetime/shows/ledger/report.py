@@ -17,7 +17,7 @@ from primetime.core.terminal.console import table
 from primetime.data.storage.tables.ledger import CORRUPT, DONE, GATED, LOST, OPEN, POLLS, RANGES, is_merged
 from primetime.shows.ledger.segment_status import LEFT_BEHIND, UNREAD_SPOOL, Account, Discrepancy
 from primetime.shows.ledger.stored_events import Comparison
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 
 _COUNT_FIELDS = ("read", "stored", "dead", "gated")
 _STATES = (OPEN, DONE, GATED, CORRUPT, LOST)
@@ -30,7 +30,7 @@ class Report:
 
     topology: str
     accounts: Sequence[Account]
-    runs: Sequence[Certificate] = ()
+    runs: Sequence[RehearsalReport] = ()
     problems: Sequence[Discrepancy] = ()
     notes: Sequence[str] = field(default_factory=list)
     sampled: Sequence[str] = ()  # runs that had only a spot check

@@ -18,11 +18,11 @@ from primetime.data.storage.hbase import Hbase, HbaseUnavailable
 from primetime.data.storage.tables.events import with_retries
 from primetime.shows.rehearsal import worker_pool
 from primetime.shows.rehearsal.browsers import Browsers
-from primetime.shows.rehearsal.certificate import Certificate, certify
 from primetime.shows.rehearsal.ids import new_run
 from primetime.shows.rehearsal.plan import Burst, Plan
 from primetime.shows.rehearsal.read_back import ShippedCounter, StoredEvents, count_duplicates, wait_until_readable
 from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport, certify
 from primetime.shows.rehearsal.worker_messages import ACKED, Tally
 
 __all__ = ["Plan", "rehearse"]
@@ -41,7 +41,7 @@ def rehearse(
     trust: Trust | None = None,
     token: str | Browsers = "",
     remote: Sequence[worker_pool.Sender] = (),
-) -> Certificate:
+) -> RehearsalReport:
     """Send a burst to the collectors and certify it. With `trust`, it uses HTTPS. `remote` machines send it.
 
     The record is saved in `run_dir`/<run>. Raises PrimetimeError if HBase or all collectors are unreachable at the

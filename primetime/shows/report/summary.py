@@ -19,9 +19,9 @@ from primetime.logs.query import command_line
 from primetime.rolespec import alerts
 from primetime.rolespec.dependencies import label
 from primetime.shows.polls.vote_results import Result
-from primetime.shows.rehearsal.certificate import Certificate
-from primetime.shows.rehearsal.certificate_page import Curve, of_burst
 from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
+from primetime.shows.rehearsal.report_page import Curve, of_burst
 from primetime.shows.report import clients
 from primetime.shows.report.chart import Chart, chart
 from primetime.shows.report.prometheus import Prometheus, Series, step_s
@@ -105,7 +105,7 @@ class AlertPeriod:
 
 @dataclass(frozen=True)
 class RehearsalSummary:
-    certificate: Certificate
+    certificate: RehearsalReport
     curve: Curve
 
 
@@ -140,15 +140,15 @@ class ReportData:
         self.translated[english] = self.brand.texts(f"report.{name}", **values)
 
 
-def certificates(folder: Path, show: str) -> Iterator[tuple[Path, Certificate]]:
+def certificates(folder: Path, show: str) -> Iterator[tuple[Path, RehearsalReport]]:
     """Certificates of a show's rehearsals with the folders of their records, oldest first."""
     for path in sorted(folder.glob("*/certificate.json")):
-        certificate = Certificate.load(path)
+        certificate = RehearsalReport.load(path)
         if certificate.show == show:
             yield path.parent, certificate
 
 
-def summarise_rehearsal(folder: Path, certificate: Certificate) -> RehearsalSummary:
+def summarise_rehearsal(folder: Path, certificate: RehearsalReport) -> RehearsalSummary:
     """A certificate with the curve of its burst."""
     record = Record.load(folder)
     return RehearsalSummary(certificate, of_burst(certificate, record.per_tenth, record.shipped))

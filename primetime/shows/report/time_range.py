@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 
 from primetime.core.errors import UsageError
 from primetime.core.texts import ENGLISH, Texts
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.topology.shows.schedule import Broadcast
 
 # around rehearsals: for the arrival of events, and for their processing
@@ -42,7 +42,7 @@ def report_window(
     show: str,
     asked: tuple[datetime | None, datetime | None],
     broadcasts: Sequence[Broadcast],
-    certificates: Sequence[Certificate],
+    certificates: Sequence[RehearsalReport],
     now: datetime,
     arrivals: Callable[[], Sequence[datetime]] = tuple,
     texts: Texts = ENGLISH,
@@ -93,7 +93,7 @@ def _extend(until: datetime, arrivals: Sequence[datetime]) -> datetime:
     return until
 
 
-def start_of(certificate: Certificate) -> datetime:
+def start_of(certificate: RehearsalReport) -> datetime:
     """When a run sent its first byte."""
     return datetime.fromisoformat(certificate.started)
 

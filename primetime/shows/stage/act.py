@@ -12,13 +12,13 @@ from typing import Any, Protocol
 from primetime.core.errors import PrimetimeError
 from primetime.core.records.verdict import Outcome
 from primetime.core.texts import ENGLISH, Texts
-from primetime.shows.rehearsal.certificate import COLLECTOR_FAULTS
+from primetime.shows.rehearsal.rehearsal_report import COLLECTOR_FAULTS
 from primetime.shows.stage.coverage import Coverage
 from primetime.shows.stage.cue_script import now_ms
-from primetime.shows.stage.machine import Refusal, State, Step, round_step
+from primetime.shows.stage.machine import KeyEffect, Refusal, State, round_step
 from primetime.workflows.control.cluster_control import Ballot
+from primetime.workflows.control.page_state import LastBurst, PageState
 from primetime.workflows.control.session_state import PendingRepair, StateFile
-from primetime.workflows.control.snapshot import LastBurst, Snapshot
 
 RECOVERY_S = 120.0
 POLL_S = 0.1
@@ -123,7 +123,7 @@ class Scheduler(Protocol):
     cluster: Cluster
     kept: StateFile
     goal: int
-    snapshot: Callable[[], Snapshot]
+    snapshot: Callable[[], PageState]
     texts: Texts
     outages: list[Outage]
     coverage: Coverage
@@ -175,7 +175,7 @@ class ActionContext:
         if self.texts == ENGLISH:
             self.print(line)
 
-    def round_step(self) -> Step:
+    def round_step(self) -> KeyEffect:
         """This action's effect on the round, by the last readings. Raises PrimetimeError if it is refused by now."""
         step = round_step(self._director.state(), self._moment.id)
         if isinstance(step, Refusal):
@@ -214,7 +214,7 @@ class ActionContext:
         if self._run.stop.wait(seconds):
             raise Stopped
 
-    def snapshot(self) -> Snapshot:
+    def snapshot(self) -> PageState:
         return self._director.snapshot()
 
     @contextmanager

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from primetime.core.errors import NotAsDeclared
 from primetime.core.texts import ENGLISH
 from primetime.shows.stage.act import Action, ActionContext
-from primetime.shows.stage.certificate_summary import require_complete, require_passed, summary
+from primetime.shows.stage.report_summary import require_complete, require_passed, summary
 from primetime.shows.stage.scale_actions import add_collector, fill_disk, remove_collector, reset
 from primetime.workflows.control.cluster_control import Ballot
 

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from primetime.core.errors import PrimetimeError
-from primetime.workflows.control.snapshot import Curve
+from primetime.workflows.control.page_state import Curve
 
 if TYPE_CHECKING:
     import psycopg

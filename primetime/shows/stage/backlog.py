@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
-from primetime.workflows.control.snapshot import Queue
+from primetime.workflows.control.page_state import Queue
 
 
 class Backlog:

@@ -12,7 +12,7 @@ from primetime.core.texts import Texts
 from primetime.shows.report import clients, timeline
 from primetime.shows.report.prometheus import Prometheus
 from primetime.shows.report.time_range import Window
-from primetime.workflows.control.snapshot import AppVersion, Clients
+from primetime.workflows.control.page_state import AppVersion, Clients
 
 SPAN_S = 600
 STEP_S = 5

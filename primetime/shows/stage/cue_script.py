@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from primetime.workflows.control.snapshot import Next
+from primetime.workflows.control.page_state import Next
 
 
 @dataclass(frozen=True)

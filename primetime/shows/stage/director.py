@@ -23,8 +23,8 @@ from primetime.shows.stage.cue_script import now_ms
 from primetime.shows.stage.machine import COMMAND, Phase, Refusal, Screen, State
 from primetime.shows.stage.poller import Poller
 from primetime.shows.stage.room import Room, Voters
+from primetime.workflows.control.page_state import ActionState, LastBurst, PageState, View
 from primetime.workflows.control.session_state import PendingRepair, Reset, StateFile
-from primetime.workflows.control.snapshot import ActionState, LastBurst, Snapshot, View
 
 SENDING = ("burst", "vote")
 NEED_STORE = ("burst", "vote", "count", "open", "close")
@@ -49,7 +49,7 @@ class Director:
         self.coverage = Coverage()
         self.last_burst: LastBurst | None = None
         self.total_before_sending: int | None = None  # the collectors' count, once the running B or V sends
-        self.snapshot: Callable[[], Snapshot] = _no_snapshot
+        self.snapshot: Callable[[], PageState] = _no_snapshot
         self.looking: Callable[[], AbstractContextManager[None]] = nullcontext
         self.texts = ENGLISH
         self.outages: list[Outage] = []
@@ -376,5 +376,5 @@ def _ready(moment: Action) -> ActionState:
     return ActionState(moment.id, moment.key, moment.name, "ready", moment.line)
 
 
-def _no_snapshot() -> Snapshot:
+def _no_snapshot() -> PageState:
     raise PrimetimeError("the live page has not started")

@@ -26,7 +26,7 @@ class Screen(StrEnum):
     POLL = auto()  # the room's poll on the whole screen
 
 
-class Step(Enum):
+class KeyEffect(Enum):
     """The effect of a key on the round."""
 
     READ = auto()  # wait for a store, and decide then
@@ -57,13 +57,13 @@ class State:
 
 _NOT_OPENED = Refusal("not_opened")
 ROUND_KEYS = ("open", "burst", "vote", "close")
-_STEPS: Mapping[Phase, tuple[Step | Refusal, ...]] = {  # in the order of ROUND_KEYS
-    Phase.UNKNOWN: (Step.READ, Step.READ, Step.READ, Step.READ),
-    Phase.IDLE: (Step.OPEN, Step.OPEN, Step.OPEN, _NOT_OPENED),
-    Phase.ROOM: (Step.KEEP, Step.KEEP, Step.KEEP, Step.CLOSE),
-    Phase.BURST: (Step.AGAIN, Step.AGAIN, Step.KEEP, Step.CLOSE),
-    Phase.COUNTING: (Step.NEXT_POLL, Step.AGAIN, Step.AGAIN, Step.KEEP),
-    Phase.RESULT: (Step.NEXT_POLL, Step.AGAIN, Step.AGAIN, Step.KEEP),
+_STEPS: Mapping[Phase, tuple[KeyEffect | Refusal, ...]] = {  # in the order of ROUND_KEYS
+    Phase.UNKNOWN: (KeyEffect.READ, KeyEffect.READ, KeyEffect.READ, KeyEffect.READ),
+    Phase.IDLE: (KeyEffect.OPEN, KeyEffect.OPEN, KeyEffect.OPEN, _NOT_OPENED),
+    Phase.ROOM: (KeyEffect.KEEP, KeyEffect.KEEP, KeyEffect.KEEP, KeyEffect.CLOSE),
+    Phase.BURST: (KeyEffect.AGAIN, KeyEffect.AGAIN, KeyEffect.KEEP, KeyEffect.CLOSE),
+    Phase.COUNTING: (KeyEffect.NEXT_POLL, KeyEffect.AGAIN, KeyEffect.AGAIN, KeyEffect.KEEP),
+    Phase.RESULT: (KeyEffect.NEXT_POLL, KeyEffect.AGAIN, KeyEffect.AGAIN, KeyEffect.KEEP),
 }
 
 # Two actions that need the same thing cannot run together.
@@ -84,7 +84,7 @@ def needs(state: State, action: str) -> frozenset[str]:
     return (_NEEDS_ON_DEMO if state.is_demo else _NEEDS)[action]
 
 
-def decide(state: State, action: str) -> Step | Refusal:
+def decide(state: State, action: str) -> KeyEffect | Refusal:
     """The effect of a key. If it acts, the actions `in_the_way` are stopped first."""
     if action in state.working | state.waiting:
         return Refusal("is_running")
@@ -115,16 +115,16 @@ def uses_round(state: State, action: str) -> bool:
     return action in ROUND_KEYS and ROUND in needs(state, action)
 
 
-def round_step(state: State, action: str) -> Step | Refusal:
+def round_step(state: State, action: str) -> KeyEffect | Refusal:
     """The effect of a key on the round. No key leaves a round behind in which the room's votes are not counted."""
     if not uses_round(state, action):
-        return Step.KEEP
+        return KeyEffect.KEEP
     step = _STEPS[state.phase][ROUND_KEYS.index(action)]
-    if step in (Step.AGAIN, Step.NEXT_POLL) and state.has_room_votes:
+    if step in (KeyEffect.AGAIN, KeyEffect.NEXT_POLL) and state.has_room_votes:
         is_still_open = state.phase is Phase.BURST
-        return Step.KEEP if action == "open" and is_still_open else Refusal("room_has_voted")
-    if step is Step.NEXT_POLL and not state.has_next_poll:
-        return Step.AGAIN if state.is_demo else Refusal("all_closed")
+        return KeyEffect.KEEP if action == "open" and is_still_open else Refusal("room_has_voted")
+    if step is KeyEffect.NEXT_POLL and not state.has_next_poll:
+        return KeyEffect.AGAIN if state.is_demo else Refusal("all_closed")
     return step
 
 

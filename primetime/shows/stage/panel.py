@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from primetime.workflows.control.snapshot import Poll
+from primetime.workflows.control.page_state import Poll
 
 HELD_MS = 10_000  # another poll keeps the panel so long after its last vote
 

@@ -16,10 +16,10 @@ from primetime.shows.polls.results import Standing
 from primetime.shows.polls.stores import NoStore
 from primetime.shows.stage import actions, scale_actions
 from primetime.shows.stage.act import Action, ActionContext, Cluster
-from primetime.shows.stage.certificate_summary import require_passed, summary
 from primetime.shows.stage.cue_script import now_ms
-from primetime.shows.stage.machine import Step
+from primetime.shows.stage.machine import KeyEffect
 from primetime.shows.stage.phone_votes import NOT_OPEN, START_MS, Audience, vote_event
+from primetime.shows.stage.report_summary import require_passed, summary
 from primetime.shows.stage.room import Room, Voters
 from primetime.workflows.control.cluster_control import Ballot
 
@@ -50,7 +50,7 @@ class _PollActions:
     def open(self, act: ActionContext) -> str:
         step = self._take_step(act)
         room = self._room.on_screen()
-        if step is Step.KEEP:
+        if step is KeyEffect.KEEP:
             return act.texts("poll.open") if room["has_gap"] else act.text("still_open", count=room["total"])
         return act.text("opened")
 
@@ -61,13 +61,13 @@ class _PollActions:
             finally:
                 act.follow()
 
-    def _take_step(self, act: ActionContext) -> Step:
+    def _take_step(self, act: ActionContext) -> KeyEffect:
         """Change the round as the state machine says for a fresh reading. Returns that step."""
         act.cluster.require_same()
         self._room.refresh()
         act.wait(lambda: self._has_stores_for(act.round_step()), act.waiting_for_store)
-        if act.round_step() is Step.KEEP:
-            return Step.KEEP
+        if act.round_step() is KeyEffect.KEEP:
+            return KeyEffect.KEEP
         with self._audience.paused():  # so that no vote is saved between the decision and its effect
             step = act.round_step()
             self._change_round(step)
@@ -75,18 +75,18 @@ class _PollActions:
         act.follow()
         return step
 
-    def _has_stores_for(self, step: Step) -> bool:
+    def _has_stores_for(self, step: KeyEffect) -> bool:
         """A round can close in Redis alone, but only HBase knows which one is next."""
-        return step in (Step.KEEP, Step.CLOSE) or (step is not Step.READ and self._room.store_answers())
+        return step in (KeyEffect.KEEP, KeyEffect.CLOSE) or (step is not KeyEffect.READ and self._room.store_answers())
 
-    def _change_round(self, step: Step) -> None:
+    def _change_round(self, step: KeyEffect) -> None:
         poll = self._room.current()
-        if step is Step.NEXT_POLL:
+        if step is KeyEffect.NEXT_POLL:
             poll = self._room.next_poll() or poll
-        if step is Step.CLOSE:
+        if step is KeyEffect.CLOSE:
             self._room.note_written(self._control(poll.name).close())
-        elif step is not Step.KEEP:
-            self._room.note_written(self._control(poll.name).open(again=step is Step.AGAIN))
+        elif step is not KeyEffect.KEEP:
+            self._room.note_written(self._control(poll.name).open(again=step is KeyEffect.AGAIN))
 
     def close(self, act: ActionContext) -> str:
         self._take_step(act)
@@ -145,7 +145,7 @@ class _PollActions:
         act.print(act.text("opening"))
         step = self._take_step(act)
         poll = self._room.current()
-        earlier_votes = self._room.on_screen()["total"] if step is Step.KEEP else 0
+        earlier_votes = self._room.on_screen()["total"] if step is KeyEffect.KEEP else 0
         phones = act.text("phones", count=act.goal)
         act.print(act.text("voting", phones=phones))
         ballot = Ballot(poll.name, self._next_ranking(poll), poll.show)

@@ -26,15 +26,15 @@ from primetime.shows.stage.expiry_time import Expiry
 from primetime.shows.stage.panel import Panel
 from primetime.shows.stage.rate_window import WINDOW_S, Window
 from primetime.workflows.control.cluster_readers import CountReading, queues
-from primetime.workflows.control.snapshot import (
+from primetime.workflows.control.page_state import (
     Clients,
     Counter,
     Curve,
     Node,
+    PageState,
     Poll,
     Proof,
     Queue,
-    Snapshot,
     View,
 )
 
@@ -196,7 +196,7 @@ class Poller:
             if close := getattr(reader, "close", None):
                 close()
 
-    def snapshot(self) -> Snapshot:
+    def snapshot(self) -> PageState:
         """A snapshot of the latest readings."""
         view = self.view()
         at_ms = time.time_ns() // 1_000_000
@@ -206,7 +206,7 @@ class Poller:
         waiting = sum(queue.waiting for queue in self._queues if queue.sink == "hbase")
         verified, verified_ms = self.proved()
         checked_ms = max(self.proof.checked_ms, self.coverage.compared_ms)
-        return Snapshot(
+        return PageState(
             topology=self.billing.topology,
             show=self.billing.show,
             scale=self.billing.scale,

@@ -8,7 +8,7 @@ from functools import partial
 
 from primetime.core.errors import NotAsDeclared
 from primetime.shows.stage.act import BURST_BATCH, ActionContext
-from primetime.shows.stage.certificate_summary import require_complete, require_passed, summary
+from primetime.shows.stage.report_summary import require_complete, require_passed, summary
 
 FULL_S = 8.0
 POLL_S = 0.25

@@ -41,8 +41,8 @@ from primetime.workflows.control.cluster_control import ClusterControl
 from primetime.workflows.control.cluster_readers import Counts, Hosts, Spools
 from primetime.workflows.control.collector_metrics import AcceptedCounter
 from primetime.workflows.control.ledger_reader import LedgerReader
+from primetime.workflows.control.page_state import Next
 from primetime.workflows.control.session_state import StateFile, session_lock
-from primetime.workflows.control.snapshot import Next
 
 LOOK_AHEAD = timedelta(days=28)  # to find the next broadcast
 OnReady = Callable[[dict[str, Any]], None]  # receives the addresses

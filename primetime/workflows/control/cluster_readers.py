@@ -31,7 +31,7 @@ from primetime.providers.base import provider_for
 from primetime.shows.polls.vote_results import Result, read_results, voted_polls
 from primetime.topology.shows import series
 from primetime.workflows.control import node_details
-from primetime.workflows.control.snapshot import CUT, DOWN, UP, Node, Poll, Queue
+from primetime.workflows.control.page_state import CUT, DOWN, UP, Node, Poll, Queue
 from primetime.workflows.control.store_reader import StoreReader
 
 TIMEOUT_S = 2.0

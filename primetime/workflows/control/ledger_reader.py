@@ -16,7 +16,7 @@ from primetime.shows.ledger import rehearsal_check as audit_runs
 from primetime.shows.rehearsal.ids import started_ms
 from primetime.shows.rehearsal.record import runs
 from primetime.workflows.control.cluster_readers import SourceUnavailable
-from primetime.workflows.control.snapshot import Proof
+from primetime.workflows.control.page_state import Proof
 
 MAX_RUNS = 200
 READ_BACK_S = 300

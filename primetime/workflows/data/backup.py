@@ -20,6 +20,7 @@ from primetime.data.archive.hadoop import FS_SHELL
 from primetime.data.archive.known_folders import writing_to
 from primetime.data.archive.places import Bucket
 from primetime.data.backup import (
+    backup_set,
     drills,
     earlier_places,
     key_chain,
@@ -27,7 +28,6 @@ from primetime.data.backup import (
     left_out,
     locations,
     manifest,
-    snapshot,
 )
 from primetime.data.backup import history as history_copy
 from primetime.data.backup.completeness import has_every_show
@@ -74,7 +74,7 @@ def back_up(
     full: bool = False,
     accept_loss: bool = False,
     reporter: Reporter = SILENT,
-) -> snapshot.Result:
+) -> backup_set.Result:
     """Take a backup, and delete expired ones. The retention defaults to the topology's."""
     place = backup_places.open_place(topology, address, region)  # a wrong address is reported first
     inventory = live(topology)
@@ -124,16 +124,16 @@ def _take(
     *,
     new: manifest.Backup,
     owner: str,
-) -> snapshot.Result:
+) -> backup_set.Result:
     warehouse = partial(warehouse_of, inventory) if inventory.topology.in_group("warehouse") else None
     with closing(hbase_of(inventory)) as hbase:
-        return snapshot.back_up(hbase, vault, new, retention, Options(full, accept_loss, warehouse, owner), progress)
+        return backup_set.back_up(hbase, vault, new, retention, Options(full, accept_loss, warehouse, owner), progress)
 
 
 def list_backups(topology: Topology, address: str, region: str = "") -> dict[str, manifest.Backup | None]:
     """The backups by name, oldest first. None stands for a damaged manifest."""
     vault = backup_places.vault_of(topology, address, region)
-    snapshot.require_key(vault, topology.name)
+    backup_set.require_key(vault, topology.name)
     return dict(reversed(list(manifest.newest_first(vault, topology.name))))
 
 
@@ -164,7 +164,7 @@ def check_backups(topology: Topology, address: str, region: str = "", reporter: 
         verdicts = [Verdict((compared,), tuple(failures))]
         newest = max(damaged)
         if not damaged[newest]:
-            verdicts.append(has_every_show(vault, snapshot.read(vault, topology.name, newest)))
+            verdicts.append(has_every_show(vault, backup_set.read(vault, topology.name, newest)))
     return BackupCheck(damaged, Verdict.combine(verdicts), locked)
 
 
@@ -173,12 +173,12 @@ def _find_damage(topology: Topology, vault: Vault, progress: Progress) -> dict[s
     if topology.in_group(job_hosts.GROUP) and isinstance(vault.place, Bucket):
         with suppress(PrimetimeError):  # a check needs no cluster
             inventory = live(topology)
-    return _read_files(inventory, vault, progress) if inventory else snapshot.check(vault, topology.name, progress)
+    return _read_files(inventory, vault, progress) if inventory else backup_set.check(vault, topology.name, progress)
 
 
 @beside_data()
 def _read_files(inventory: Inventory, vault: Vault, progress: Progress) -> dict[str, list[str]]:
-    return snapshot.check(vault, inventory.topology.name, progress)
+    return backup_set.check(vault, inventory.topology.name, progress)
 
 
 def set_key(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> tuple[Path, int]:
@@ -190,7 +190,7 @@ def set_key(topology: Topology, address: str, region: str = "", reporter: Report
     if own and own[0] not in shared:  # it becomes the cluster's key, so it must fit without the cluster's
         backup_keys.require_valid(topology, own[0])
         alone = key_chain.open_vault(vault.place, topology.name, own)
-        snapshot.require_key(alone, topology.name)
+        backup_set.require_key(alone, topology.name)
         key_chain.require_newest(alone, topology.name)
     keys = list(filter(is_key, backup_keys.merge(own, [*shared, *(key for key in vault.keys if key not in own)])))
     if keys[0] not in local.from_variable():  # a key from the environment stays there
@@ -302,5 +302,5 @@ def _writable_vault(topology: Topology, address: str, region: str, reporter: Rep
             f"created the encryption key {key.file}: copy it to a safe place, backups cannot be read without it"
         )
     vault = backup_places.unlock(topology, address, where)
-    snapshot.require_key(vault, topology.name)
+    backup_set.require_key(vault, topology.name)
     return vault

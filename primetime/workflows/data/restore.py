@@ -19,6 +19,7 @@ from primetime.core.processes.job_calls import on_controller
 from primetime.core.records.verdict import Verdict
 from primetime.data.archive.places import Destination
 from primetime.data.backup import (
+    backup_set,
     drills,
     erasure_log,
     given_up_events,
@@ -30,7 +31,6 @@ from primetime.data.backup import (
     manifest,
     polls,
     selection,
-    snapshot,
 )
 from primetime.data.backup.cells import StoredCell
 from primetime.data.backup.completeness import has_every_show
@@ -129,17 +129,17 @@ def restore(
             differences += restore_differences.find_unfinished_polls(topology, hbase)
         differences += restore_differences.find_missing_shows(inventory, reporter)
         change.exit_code = NotAsDeclared.exit_code if failures else 0
-    is_newest = backup.name == snapshot.names(vault, origin)[-1]
+    is_newest = backup.name == backup_set.names(vault, origin)[-1]
     return RestoreResult(backup.name, events, backup.events - events, failures, is_newest, tuple(differences))
 
 
-def _last_before_loss(vault: Vault, restored: snapshot.Backup) -> snapshot.Backup:
+def _last_before_loss(vault: Vault, restored: backup_set.Backup) -> backup_set.Backup:
     """The backup that knows the latest secrets of the cluster that had the events. They may have been rotated."""
     last = restored
-    for name in snapshot.names(vault, restored.topology):
+    for name in backup_set.names(vault, restored.topology):
         if name <= restored.name or not manifest.is_readable(vault, restored.topology, name):
             continue
-        later = snapshot.read(vault, restored.topology, name)
+        later = backup_set.read(vault, restored.topology, name)
         if _may_lack(later, last):
             break
         last = later
@@ -148,17 +148,17 @@ def _last_before_loss(vault: Vault, restored: snapshot.Backup) -> snapshot.Backu
 
 @beside_data("warehouse")
 def _write_back(
-    inventory: Inventory, vault: Vault, backup: snapshot.Backup, erased: erasures.Erasures, reporter: Reporter
+    inventory: Inventory, vault: Vault, backup: backup_set.Backup, erased: erasures.Erasures, reporter: Reporter
 ) -> tuple[int, list[str]]:
     """Restore a backup and read it back. Returns the number of restored events, and the failures."""
     backup, failures = selection.newest_first(vault, backup, calendar_entries(inventory.topology)), list[str]()
     with closing(hbase_of(inventory)) as hbase:
         with restores.marked(hbase), applying_new_erasures(inventory, hbase, reporter.progress, since=erased):
-            restored = snapshot.restore(hbase, vault, backup, reporter.progress, erased)
+            restored = backup_set.restore(hbase, vault, backup, reporter.progress, erased)
             for kind in (given_up_spools, given_up_events):
                 if given_up := backup.tables.get(kind.PART):
-                    kind.restore(hbase, snapshot.cells_of(vault, given_up))
-            ledger = snapshot.cells_of(vault, backup.tables["ledger"])
+                    kind.restore(hbase, backup_set.cells_of(vault, given_up))
+            ledger = backup_set.cells_of(vault, backup.tables["ledger"])
             if after_restore.correct(hbase, ledger, backup.name, time.time_ns() // 1_000_000):
                 failures += _restart_shippers(inventory)
             failures += _restore_warehouse(inventory, vault, restored, reporter)
@@ -200,10 +200,10 @@ def drill(
         closing(hbase_of(scratch)) as hbase,
     ):
         with reporter.stage("restore"):
-            restored = snapshot.restore(hbase, vault, chosen, reporter.progress, erasure_records.read_local(topology))
+            restored = backup_set.restore(hbase, vault, chosen, reporter.progress, erasure_records.read_local(topology))
         restored_s = time.time() - began
         with reporter.stage("compare"):
-            differ = snapshot.compare(hbase, restored, reporter.progress)
+            differ = backup_set.compare(hbase, restored, reporter.progress)
     compared = Verdict((f"{plural(restored.events, 'restored event')} and the ledger with the backup",), tuple(differ))
     verdict = Verdict.combine([compared, has_every_show(vault, backup)])
     if not verdict.is_failed:
@@ -213,7 +213,7 @@ def drill(
 
 def _open_backup(
     topology: Topology, address: str, region: str, at: str, reporter: Reporter, origin: str = ""
-) -> tuple[Vault, snapshot.Backup]:
+) -> tuple[Vault, backup_set.Backup]:
     origin = origin or topology.name
     place = backup_places.open_place(topology, address, region)
     _refuse_wrong_name(topology, address, place, origin)
@@ -221,10 +221,10 @@ def _open_backup(
         vault = backup_places.unlock(topology, address, place)
     else:
         vault = key_chain.open_vault(place, origin, backup_keys.key_named(origin).read())
-    snapshot.require_key(vault, origin)
+    backup_set.require_key(vault, origin)
     if (locked := key_chain.needing_later_key(vault, origin)) and (not at or at in locked):
         key_chain.require_newest(vault, origin)
-    backup = snapshot.read(vault, origin, at)
+    backup = backup_set.read(vault, origin, at)
     if not at:
         _check_newest(vault, backup, reporter)
     return vault, backup
@@ -245,7 +245,7 @@ def _refuse_wrong_name(topology: Topology, address: str, place: Destination, ori
         )
 
 
-def _check_newest(vault: Vault, newest: snapshot.Backup, reporter: Reporter) -> None:
+def _check_newest(vault: Vault, newest: backup_set.Backup, reporter: Reporter) -> None:
     """Refuse an empty backup that follows a loss, and name earlier backups with events that were lost since."""
     backups = [backup for _, backup in manifest.newest_first(vault, newest.topology) if backup]
     fuller = [earlier for later, earlier in pairwise(backups) if earlier.events and _may_lack(later, earlier)]
@@ -258,7 +258,7 @@ def _check_newest(vault: Vault, newest: snapshot.Backup, reporter: Reporter) -> 
         reporter.print(f"warning: {backup.name} may have events that later backups lack: restore it too, with --at")
 
 
-def _may_lack(later: snapshot.Backup, earlier: snapshot.Backup) -> bool:
+def _may_lack(later: backup_set.Backup, earlier: backup_set.Backup) -> bool:
     """Whether `later` may lack events of `earlier`. Format 1 does not record that, so its counts are compared."""
     if later.version > 1:
         return later.accepted_loss
@@ -266,15 +266,15 @@ def _may_lack(later: snapshot.Backup, earlier: snapshot.Backup) -> bool:
 
 
 def _read_back(
-    hbase: Hbase, vault: Vault, restored: snapshot.Backup, reporter: Reporter
-) -> tuple[snapshot.Backup, list[str]]:
+    hbase: Hbase, vault: Vault, restored: backup_set.Backup, reporter: Reporter
+) -> tuple[backup_set.Backup, list[str]]:
     """Return what remains of the restored events, and the failures. An event that was erased meanwhile is no loss."""
     while True:
         after_restore.record_digests(hbase, vault, restored)
         failures = after_restore.unreadable_events(hbase, restored, reporter.progress)
         if not (new := erasures.read(hbase).since(restored.erased)):
             return restored, failures
-        restored = snapshot.recount(vault, restored, new)
+        restored = backup_set.recount(vault, restored, new)
 
 
 @on_controller
@@ -291,7 +291,7 @@ def _restart_shippers(inventory: Inventory) -> list[str]:
     return failures
 
 
-def _restore_warehouse(inventory: Inventory, vault: Vault, backup: snapshot.Backup, reporter: Reporter) -> list[str]:
+def _restore_warehouse(inventory: Inventory, vault: Vault, backup: backup_set.Backup, reporter: Reporter) -> list[str]:
     """Restore friends and rundowns. Returns the failures."""
     if not any(part.cells for part in backup.warehouse.values()):
         return []
@@ -300,7 +300,7 @@ def _restore_warehouse(inventory: Inventory, vault: Vault, backup: snapshot.Back
         return []
 
     def cells(table: str) -> Iterator[StoredCell]:
-        return without(backup.erased, table, "", snapshot.cells_of(vault, backup.warehouse[table]))
+        return without(backup.erased, table, "", backup_set.cells_of(vault, backup.warehouse[table]))
 
     try:
         with warehouse_of(inventory) as postgres:
@@ -328,7 +328,7 @@ def _record_drill(
 
 
 @contextmanager
-def _scratch_store(topology: Topology, backup: snapshot.Backup, reporter: Reporter) -> Iterator[Inventory]:
+def _scratch_store(topology: Topology, backup: backup_set.Backup, reporter: Reporter) -> Iterator[Inventory]:
     """A separate store, deleted afterwards."""
     name = scratch_store.name_for(topology)
     commands = OwnCommands()

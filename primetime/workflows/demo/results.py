@@ -7,7 +7,7 @@ from typing import Any
 
 from primetime.converge import ConvergeReport
 from primetime.inventory.model import Inventory
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.verify import VerifyReport
 
 SeededState = dict[str, Any] | None  # None if the topology lacks a role that events need
@@ -24,7 +24,7 @@ class Demo:
     verified: VerifyReport | None = None
     app_release: str = ""
     viewer: str = ""
-    certificate: Certificate | None = None
+    certificate: RehearsalReport | None = None
 
     @property
     def exit_code(self) -> int:

@@ -34,7 +34,7 @@ class Overview:
 
     inventory: Inventory
     nodes: list[Health]
-    votes: dict[str, vote_flow.Step]
+    votes: dict[str, vote_flow.FlowStage]
     alerts: firing_alerts.Alerts
     primary: redis_primary.Primary | None = None
 
@@ -92,14 +92,16 @@ def read_overview(inventory: Inventory) -> Overview:
     return Overview(inventory, nodes, judge_votes(inventory, nodes, alerts), alerts)
 
 
-def judge_votes(inventory: Inventory, nodes: list[Health], alerts: firing_alerts.Alerts) -> dict[str, vote_flow.Step]:
+def judge_votes(
+    inventory: Inventory, nodes: list[Health], alerts: firing_alerts.Alerts
+) -> dict[str, vote_flow.FlowStage]:
     """The steps of the votes' way through these nodes."""
     declared = [group for node in (*inventory.topology.nodes, *inventory.coming) for group in node.groups]
     votes = vote_flow.judge(nodes, declared)
     for name, step in votes.items():
         for alert in alerts.firing:
             if step.state in DESPITE_ALERT and alert.name == alert_of(name):
-                votes[name] = vote_flow.Step(DESPITE_ALERT[step.state], f"{alert.name} is firing; {step.detail}")
+                votes[name] = vote_flow.FlowStage(DESPITE_ALERT[step.state], f"{alert.name} is firing; {step.detail}")
     return votes
 
 

@@ -45,9 +45,9 @@ def of_cluster(cluster: Status) -> list[str]:
     return problems
 
 
-def _is_flowing(step: vote_flow.Step) -> bool:
+def _is_flowing(step: vote_flow.FlowStage) -> bool:
     return step.state in (YES, IDLE)
 
 
-def _is_partial(step: vote_flow.Step) -> bool:
+def _is_partial(step: vote_flow.FlowStage) -> bool:
     return step.state in (PARTLY, UNKNOWN)

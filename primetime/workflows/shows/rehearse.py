@@ -17,11 +17,11 @@ from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.shows.rehearsal import destination, environment, run, tokens
-from primetime.shows.rehearsal.certificate import Certificate, check
-from primetime.shows.rehearsal.certificate_page import page
 from primetime.shows.rehearsal.environment import RunEnvironment
 from primetime.shows.rehearsal.plan import Plan, undeclared_poll
 from primetime.shows.rehearsal.record import Record, runs
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport, check
+from primetime.shows.rehearsal.report_page import page
 from primetime.shows.rehearsal.worker_pool import Sender
 from primetime.topology import Topology, unshipped
 from primetime.topology.abilities import Ability
@@ -41,7 +41,7 @@ def rehearse(
     generators: int | None = None,
     is_show_named: bool = True,
     reporter: Reporter = SILENT,
-) -> Certificate:
+) -> RehearsalReport:
     """Run a rehearsal, from this machine or from temporary instances. UsageError for a show that is not declared."""
     if generators is not None:
         require_generators_possible(topology, plan, generators)
@@ -77,7 +77,7 @@ def _generators(inventory: Inventory, number: int, reporter: Reporter) -> Iterat
         yield started
 
 
-def recertify(topology: Topology, run_name: str, reporter: Reporter = SILENT) -> Certificate:
+def recertify(topology: Topology, run_name: str, reporter: Reporter = SILENT) -> RehearsalReport:
     """Certify a finished run again, from its record and the present content of HBase."""
     inventory, folder = live(topology), runs(topology) / run_name
     with reporter.stage("rehearse"), closing(hbase_of(inventory)) as hbase:
@@ -93,7 +93,7 @@ def burst(
     *,
     to: destination.Destination | None = None,
     generators: int = 0,
-) -> Certificate:
+) -> RehearsalReport:
     """Run one rehearsal under the caller's guard, over HTTPS if phones use it, and save its record."""
     unshipped.warn(inventory.topology)
     plan = replace(plan, mix_poll=undeclared_poll(inventory.topology.polls))
@@ -113,12 +113,12 @@ def burst(
 
 def record_faults(folder: Path, faults: dict[str, float]) -> None:
     """Add the live page's deliberate faults to the certificate of a finished run."""
-    certificate = replace(Certificate.load(folder / "certificate.json"), faults=faults)
+    certificate = replace(RehearsalReport.load(folder / "certificate.json"), faults=faults)
     certificate.save(folder / "certificate.json")
     _write_page(folder, certificate)
 
 
-def _write_page(folder: Path, certificate: Certificate) -> None:
+def _write_page(folder: Path, certificate: RehearsalReport) -> None:
     """Write the certificate as an HTML page, beside the JSON one."""
     record = Record.load(folder)
     text = page(certificate, record.per_tenth, RunEnvironment.load(folder), record.shipped)

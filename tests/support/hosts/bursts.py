@@ -6,8 +6,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from primetime.inventory.live import live
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.record import runs
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.shows.rehearsal.run import Plan, rehearse
 from primetime.topology import load
 from tests.support.waiting import stretch, wait_for
@@ -22,7 +22,7 @@ class Bursts:
     """Bursts in a thread of their own, one after the other, until `end_whole`."""
 
     topology: Path
-    certificates: list[Certificate] = field(default_factory=list)
+    certificates: list[RehearsalReport] = field(default_factory=list)
     progress: list[str] = field(default_factory=list)
     may_end: threading.Event = field(default_factory=threading.Event)
 

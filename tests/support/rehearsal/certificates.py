@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from primetime.shows.rehearsal.certificate import Certificate
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 
-PASSED = Certificate(
+PASSED = RehearsalReport(
     **{"run": "01M87KBAJHAA2PA8MW", "show": "quiz-20261121", "started": "2026-11-24T20:18:24.977+00:00"},
     **{"batch": 10, "connections": 64, "sent": 2000, "acked": 2000, "refused": 0, "unanswered": 0, "stored": 2000},
     **{"unacked_stored": 0, "duplicates": 0, "conflicts": 0, "dead_lettered": 0, "missing": 0, "missing_ids": []},

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.shows.rehearsal.run import rehearse
 from roles.shipper.settings import Shipper
 from tests.support.hbase.gateway import GatewayServer
@@ -47,6 +47,6 @@ def shipper(folder: Path, spool: Path, gateway: GatewayServer) -> Iterator[None]
         kill_group(process)
 
 
-def rehearse_on(server: Server, gateway: GatewayServer, folder: Path, plan: Plan = PLAN) -> Certificate:
+def rehearse_on(server: Server, gateway: GatewayServer, folder: Path, plan: Plan = PLAN) -> RehearsalReport:
     collectors = [("127.0.0.1", server.settings.port)]
     return rehearse(plan, collectors, ("127.0.0.1", gateway.port), folder / "runs", silent)

@@ -20,8 +20,8 @@ from primetime.shows.stage.poller import Billing, Poller, Readers
 from primetime.shows.stage.room import Room
 from primetime.shows.stage.server import LOOPBACK, PublicAddress, Server, listening
 from primetime.workflows.control.cluster_readers import CountReading
+from primetime.workflows.control.page_state import Clients, Node, Poll, Proof
 from primetime.workflows.control.session_state import StateFile, announce_reset
-from primetime.workflows.control.snapshot import Clients, Node, Poll, Proof
 from tests.support.waiting import TIMEOUT_S, wait_for
 
 CERTIFICATE = {"acked": 100_000, "missing": 0, "unanswered": 0, "accept_seconds": 4.81, "stored_seconds": 6.2}

@@ -8,7 +8,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.data.archive.places import Folder
-from primetime.data.backup import drills, erasure_log, snapshot
+from primetime.data.backup import backup_set, drills, erasure_log
 from primetime.data.backup.taking import Options, Shrunk
 from primetime.data.backup.vault import Damaged, Vault
 from primetime.data.storage.hbase import HbaseUnavailable
@@ -46,17 +46,17 @@ def contents(folder: Path) -> dict[Path, bytes]:
 
 def test_restored_cells_equal_the_original_ones(store: Store, vault: Vault) -> None:
     backup = back_up(store, vault).backup
-    assert (backup.events, snapshot.read(vault, TOPOLOGY)) == (20, backup)
+    assert (backup.events, backup_set.read(vault, TOPOLOGY)) == (20, backup)
     for table in ("events", "deadletters", "ledger"):
         assert restored(vault).tables[table] == store.tables[table]
-    assert snapshot.compare(restored(vault), backup, quiet) == []
+    assert backup_set.compare(restored(vault), backup, quiet) == []
 
 
 def test_a_single_missing_event_is_a_difference(store: Store, vault: Vault) -> None:
     [event] = store.ship(SHOWS[1], "ben")
     backup = back_up(store, vault).backup
     store.lose(event)
-    assert snapshot.compare(store, backup, quiet) == [f"{SHOWS[1]} differs: 10 cells in the store, 11 in the backup"]
+    assert backup_set.compare(store, backup, quiet) == [f"{SHOWS[1]} differs: 10 cells in the store, 11 in the backup"]
 
 
 def test_an_unchanged_show_is_not_read_again(store: Store, vault: Vault) -> None:
@@ -98,7 +98,7 @@ def test_another_key_can_neither_read_nor_add_a_backup(store: Store, vault: Vaul
     back_up(store, vault)
     before, other = contents(tmp_path), Vault(vault.place, urlsafe_b64encode(os.urandom(32)).decode())
     with pytest.raises(PrimetimeError, match="encrypted with another key"):
-        snapshot.read(other, TOPOLOGY)
+        backup_set.read(other, TOPOLOGY)
     with pytest.raises(PrimetimeError, match="encrypted with another key"):
         back_up(store, other, keep=1, options=Options(accept_loss=True))
     assert contents(tmp_path) == before
@@ -113,7 +113,7 @@ def test_an_incomplete_key_is_refused(key: str, tmp_path: Path) -> None:
 def test_a_missing_backup_is_refused_with_the_existing_ones(store: Store, vault: Vault) -> None:
     name = back_up(store, vault).backup.name
     with pytest.raises(UsageError, match=f"no backup yesterday: choose from {name}"):
-        snapshot.read(vault, TOPOLOGY, "yesterday")
+        backup_set.read(vault, TOPOLOGY, "yesterday")
 
 
 @pytest.mark.parametrize("new_events", [0, 100])
@@ -158,7 +158,7 @@ def test_events_of_a_failed_restore_are_in_the_next_backup(store: Store, vault: 
     back_up(new, vault, options=Options(accept_loss=True))
     vault.place.remove(old.shows[SHOWS[0]].pieces[0])
     with pytest.raises(Damaged):
-        snapshot.restore(new, vault, old, quiet)
+        backup_set.restore(new, vault, old, quiet)
     assert back_up(new, vault).backup.events == 10
     assert restored(vault).events() == new.events()
     assert SHOWS[1] not in shows_read(new, vault)
@@ -186,7 +186,7 @@ def test_a_failed_read_of_the_erasures_fails_the_backup(store: Store, vault: Vau
     store.failures = 1
     with pytest.raises(HbaseUnavailable):
         back_up(store, vault)
-    assert snapshot.names(vault, TOPOLOGY) == []
+    assert backup_set.names(vault, TOPOLOGY) == []
 
 
 def test_what_was_erased_after_a_backup_is_left_out_of_it(store: Store, vault: Vault) -> None:
@@ -194,10 +194,10 @@ def test_what_was_erased_after_a_backup_is_left_out_of_it(store: Store, vault: V
     store.forget("anna", vault)
     store.delete_show(SHOWS[1], vault)
     new = Store()
-    written = snapshot.restore(new, vault, backup, quiet)
+    written = backup_set.restore(new, vault, backup, quiet)
     assert (new.events(), new.letters(), written.events) == (store.events(), [], 9)
     assert erasures.read(new) == erasures.read(store)
-    assert snapshot.compare(new, written, quiet) == []
+    assert backup_set.compare(new, written, quiet) == []
 
 
 def test_erasures_explain_a_smaller_store_and_reach_earlier_backups(store: Store, vault: Vault, tmp_path: Path) -> None:

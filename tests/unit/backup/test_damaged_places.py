@@ -12,7 +12,7 @@ import pytest
 
 from primetime.core.errors import NotAsDeclared
 from primetime.data.archive.places import Folder
-from primetime.data.backup import erasure_log, lock, manifest, scheduled, snapshot
+from primetime.data.backup import backup_set, erasure_log, lock, manifest, scheduled
 from primetime.data.backup.taking import unfinished_file
 from primetime.data.backup.vault import Damaged, Vault
 from primetime.data.storage.tables import forgotten
@@ -35,7 +35,7 @@ def test_a_bad_block_counts_as_damage(vault: Vault, monkeypatch: pytest.MonkeyPa
 
 def test_a_missing_piece_is_not_an_empty_one(vault: Vault) -> None:
     with pytest.raises(Damaged, match="is missing"):
-        list(snapshot.cells_of(vault, manifest.Part(1, "", ("pieces/a",))))
+        list(backup_set.cells_of(vault, manifest.Part(1, "", ("pieces/a",))))
 
 
 def test_a_damaged_record_of_an_interrupted_run_is_ignored(vault: Vault) -> None:

@@ -11,7 +11,7 @@ from hypothesis import HealthCheck, seed, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule, run_state_machine_as_test
 
-from primetime.data.backup import erasure_log, lock, manifest, pieces, snapshot
+from primetime.data.backup import backup_set, erasure_log, lock, manifest, pieces
 from primetime.data.backup.taking import Options, Shrunk
 from primetime.data.backup.vault import Damaged, Vault
 from primetime.data.storage.tables import erasures
@@ -105,11 +105,11 @@ class History(RuleBasedStateMachine):
             )
         except Shrunk:
             assert self.is_behind and not accept_loss
-            assert set(snapshot.names(self.vault, TOPOLOGY)) == before
+            assert set(backup_set.names(self.vault, TOPOLOGY)) == before
         except Killed:
             pass
         self.place.calls_left = float("inf")
-        names = snapshot.names(self.vault, TOPOLOGY)
+        names = backup_set.names(self.vault, TOPOLOGY)
         if names[-1] not in before:
             newest = self.backups[max(before)] if before else set()
             now = data_of(restored(self.vault))  # a new backup is whole, whatever was damaged
@@ -157,10 +157,10 @@ class History(RuleBasedStateMachine):
     @rule(back=st.integers(0, 2), killed_after=st.none() | st.integers(0, 20))
     def restore(self, back: int, killed_after: int | None) -> None:
         names = sorted(self.backups, reverse=True)
-        backup = snapshot.read(self.vault, TOPOLOGY, names[back % len(names)])
+        backup = backup_set.read(self.vault, TOPOLOGY, names[back % len(names)])
         self.place.calls_left = float("inf") if killed_after is None else killed_after
         with suppress(Killed, Damaged):
-            snapshot.restore(self.store, self.vault, backup, quiet)
+            backup_set.restore(self.store, self.vault, backup, quiet)
             self.is_behind = self.is_behind and backup.name != names[0]
         self.place.calls_left = float("inf")
 
@@ -172,7 +172,7 @@ class History(RuleBasedStateMachine):
             assert backup
             new = Store()
             try:
-                snapshot.restore(new, self.vault, backup, quiet)
+                backup_set.restore(new, self.vault, backup, quiet)
             except Damaged:
                 assert backup.pieces() & damaged
                 assert not data_of(new) & self.erased

@@ -17,7 +17,7 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
 from primetime.data.archive.places import Folder
-from primetime.data.backup import erasure_log, lock, pieces, snapshot
+from primetime.data.backup import backup_set, erasure_log, lock, pieces
 from primetime.data.backup.cells import by_row
 from primetime.data.backup.taking import Options, Shrunk
 from primetime.data.backup.vault import Damaged, Vault
@@ -68,9 +68,9 @@ def test_a_damaged_piece_is_named_and_the_next_backup_repairs_it(
     first, new = back_up(store, vault).backup, Store()
     [piece] = first.shows[SHOWS[0]].pieces
     damage(tmp_path / piece)
-    assert snapshot.check(vault, TOPOLOGY, quiet) == {first.name: [piece]}
+    assert backup_set.check(vault, TOPOLOGY, quiet) == {first.name: [piece]}
     with pytest.raises(Damaged, match=f"{piece} of the backup .*backup --full"):
-        snapshot.restore(new, vault, first, quiet)
+        backup_set.restore(new, vault, first, quiet)
     assert (len(new.events()), "ledger" in new.tables) == (10, False)
     assert back_up(store, vault).repaired == [piece]
     assert restored(vault, first.name).events() == store.events()
@@ -123,7 +123,7 @@ def test_a_piece_that_disappears_during_a_run_fails_it(store: Store, vault: Vaul
 
 def test_no_backup_or_one_of_a_later_format_is_an_error(vault: Vault) -> None:
     with pytest.raises(PrimetimeError, match="no backup of t found"):
-        snapshot.read(vault, TOPOLOGY)
+        backup_set.read(vault, TOPOLOGY)
     vault.write(f"backups/{TOPOLOGY}/{OLD[0]}", b'{"version": 3}')
     with pytest.raises(PrimetimeError, match="use a newer version"):
         back_up(Store(), vault, keep=1)
@@ -143,7 +143,7 @@ def test_a_damaged_manifest_is_not_counted_and_its_pieces_stay(store: Store, vau
     flip(tmp_path / "backups" / TOPOLOGY / second.name)
     store.ship(SHOWS[0], "cleo")
     back_up(store, vault, keep=2)
-    assert snapshot.names(vault, TOPOLOGY)[:2] == [first.name, second.name]
+    assert backup_set.names(vault, TOPOLOGY)[:2] == [first.name, second.name]
     assert second.pieces() <= vault.pieces(TOPOLOGY).keys()
 
 
@@ -152,7 +152,7 @@ def test_without_a_readable_manifest_a_backup_needs_consent(store: Store, vault:
     with pytest.raises(PrimetimeError, match="--accept-loss"):
         back_up(store, vault)
     back_up(store, vault, keep=1, options=Options(accept_loss=True))
-    assert len(snapshot.names(vault, TOPOLOGY)) == 2  # the damaged one may be repaired
+    assert len(backup_set.names(vault, TOPOLOGY)) == 2  # the damaged one may be repaired
     assert restored(vault).events() == store.events()
 
 
@@ -210,9 +210,9 @@ def test_pruning_removes_unused_pieces_and_no_files_of_others(store: Store, vaul
 
 def test_a_backup_is_kept_for_some_days_after_the_next_one(store: Store, vault: Vault) -> None:
     names = [back_up(store, vault, keep=2, days=14, day=day).backup.name for day in (0, 1, 1.1, 1.2, 14.9)]
-    assert snapshot.names(vault, TOPOLOGY) == names
+    assert backup_set.names(vault, TOPOLOGY) == names
     names.append(back_up(store, vault, keep=2, days=14, day=15).backup.name)
-    assert snapshot.names(vault, TOPOLOGY) == names[1:]
+    assert backup_set.names(vault, TOPOLOGY) == names[1:]
 
 
 def test_the_newest_backup_has_the_last_name_after_a_clock_was_set_back(store: Store, vault: Vault) -> None:
@@ -252,7 +252,7 @@ def test_the_lock_of_a_killed_run_ends(vault: Vault, holder: dict[str, Any], age
         back_up(Store(), vault)
     except lock.Busy:
         assert not is_stale
-    assert len(snapshot.names(vault, TOPOLOGY)) == is_stale
+    assert len(backup_set.names(vault, TOPOLOGY)) == is_stale
 
 
 def test_a_run_that_has_lost_its_lock_commits_nothing(store: Store, vault: Vault) -> None:
@@ -263,7 +263,7 @@ def test_a_run_that_has_lost_its_lock_commits_nothing(store: Store, vault: Vault
     store.before_scan = take_over
     with pytest.raises(PrimetimeError, match="lost its lock"):
         back_up(store, vault)
-    assert snapshot.names(vault, TOPOLOGY) == []
+    assert backup_set.names(vault, TOPOLOGY) == []
 
 
 def test_an_interrupted_run_is_continued(store: Store, vault: Vault) -> None:
@@ -283,12 +283,12 @@ def test_an_interrupted_run_is_continued(store: Store, vault: Vault) -> None:
 def test_a_backup_of_format_1_restores_without_viewers_that_a_later_one_lists(old_vault: Vault) -> None:
     assert [json.loads(event)["user"] for event in restored(old_vault, OLD[0]).events()] == ["ben", "cleo"]
     assert len(restored(old_vault, topology="other").events()) == 3
-    assert snapshot.check(old_vault, TOPOLOGY, quiet) == {name: [] for name in OLD}
+    assert backup_set.check(old_vault, TOPOLOGY, quiet) == {name: [] for name in OLD}
 
 
 def test_an_empty_backup_of_format_1_is_not_restored_by_default(old_vault: Vault) -> None:
     with pytest.raises(NotAsDeclared, match=f"--at {OLD[1]}"):
-        restore._check_newest(old_vault, snapshot.read(old_vault, TOPOLOGY), Console())
+        restore._check_newest(old_vault, backup_set.read(old_vault, TOPOLOGY), Console())
 
 
 def test_format_2_continues_format_1_and_prunes_only_its_own_pieces(old_vault: Vault) -> None:
@@ -297,7 +297,7 @@ def test_format_2_continues_format_1_and_prunes_only_its_own_pieces(old_vault: V
         back_up(Store(), old_vault)
     store = restored(old_vault)
     new = back_up(store, old_vault, keep=1).backup
-    assert set(old_vault.place.names("pieces/")) == new.pieces() | snapshot.read(old_vault, "other").pieces()
+    assert set(old_vault.place.names("pieces/")) == new.pieces() | backup_set.read(old_vault, "other").pieces()
     assert restored(old_vault).events() == store.events()
 
 

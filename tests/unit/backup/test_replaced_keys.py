@@ -8,7 +8,7 @@ from primetime.cli import _parser, backup
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.terminal.console import Console
 from primetime.data.archive.places import Folder
-from primetime.data.backup import key_chain, manifest, snapshot
+from primetime.data.backup import backup_set, key_chain, manifest
 from primetime.data.backup.vault import Damaged, Vault
 from primetime.inventory import backup_keys, backup_places
 from primetime.topology import load
@@ -62,7 +62,7 @@ def test_a_place_that_never_got_the_new_key_gets_erasures_with_its_own(store, pl
 def test_the_replaced_key_opens_no_piece_once_its_backups_have_expired(store, place):
     vault = open_with_keys(place, SECOND, KEY)
     back_up(store, vault)
-    assert list(snapshot.check(vault, TOPOLOGY, quiet).values()) == [[], []]
+    assert list(backup_set.check(vault, TOPOLOGY, quiet).values()) == [[], []]
     back_up(store, vault, keep=1)
     assert restored(Vault(place, SECOND)).events() == store.events()
     for piece in vault.pieces(TOPOLOGY):

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from primetime.data.archive.places import Folder
-from primetime.data.backup import drills, lock, scheduled, snapshot
+from primetime.data.backup import backup_set, drills, lock, scheduled
 from primetime.data.backup.taking import Shrunk
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.tables import erasures
@@ -71,7 +71,7 @@ def test_a_refused_backup_is_no_success(job: Job) -> None:
 def test_a_host_leaves_the_backup_to_one_that_is_at_work(job: Job) -> None:
     with lock.hold_lock(job.vault.place, TOPOLOGY):
         assert job.run() == {}
-    assert snapshot.names(job.vault, TOPOLOGY) == []
+    assert backup_set.names(job.vault, TOPOLOGY) == []
 
 
 def test_an_emptied_place_gets_a_backup_and_fails_the_run(job):

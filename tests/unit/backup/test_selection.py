@@ -4,7 +4,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.data.archive.places import Folder
-from primetime.data.backup import drills, lock, pieces, selection, snapshot
+from primetime.data.backup import backup_set, drills, lock, pieces, selection
 from primetime.data.backup.vault import Damaged, Vault
 from tests.support.archived_show import quiet
 from tests.support.backups import KEY, TOPOLOGY, Store, back_up
@@ -28,7 +28,7 @@ def backup(vault, monkeypatch):
 
 
 def test_the_newest_show_is_restored_first_and_drills_last(vault, backup):
-    snapshot.restore(Store(), vault, backup, (steps := []).append)
+    backup_set.restore(Store(), vault, backup, (steps := []).append)
     assert [step.split()[1][:-1] for step in steps[:5]] == [NEWEST, "quiz-20990101", "special", "pilot", "drill"]
 
 
@@ -36,10 +36,10 @@ def test_a_sample_has_the_newest_show_and_still_notices_a_difference(vault, back
     chosen, sample = selection.draw_sample(vault, backup)
     assert chosen.shows[NEWEST] == backup.shows[NEWEST] and 6 <= chosen.events < backup.events
     assert (sample.whole_show, sample.pieces) == (NEWEST, 3)
-    restored = snapshot.restore(store := Store(), vault, chosen, quiet)
-    assert snapshot.compare(store, restored, quiet) == []
-    store.delete("events", *next(snapshot.cells_of(vault, list(chosen.shows.values())[-1]))[:2])
-    assert len(snapshot.compare(store, restored, quiet)) == 1
+    restored = backup_set.restore(store := Store(), vault, chosen, quiet)
+    assert backup_set.compare(store, restored, quiet) == []
+    store.delete("events", *next(backup_set.cells_of(vault, list(chosen.shows.values())[-1]))[:2])
+    assert len(backup_set.compare(store, restored, quiet)) == 1
 
 
 def test_a_missing_piece_fails_even_if_it_is_not_drawn(vault, backup):

@@ -16,7 +16,7 @@ from primetime.cli import main
 from primetime.cli.validate import _print_outcomes
 from primetime.core.messages.masking import conceal
 from primetime.core.paths import REPO
-from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, Step
+from primetime.core.records.steps import ERROR, FAILED, OK, SKIPPED, RecordedStep
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn import state
 from primetime.project.git_history import merge_base
@@ -132,17 +132,20 @@ CASE = Case("redis", "trixie")
 BROKEN = Outcome(
     CASE,
     (
-        Step("create", OK, 1.0),
-        Step("converge", OK, 2.0),
-        Step("idempotence", FAILED, 3.0, ("redis-1: changed again: Redis | Restart \x1b<it>", "and more")),
-        Step("verify", ERROR, 4.0, ("no luck",)),
-        Step("destroy", SKIPPED),
+        RecordedStep("create", OK, 1.0),
+        RecordedStep("converge", OK, 2.0),
+        RecordedStep("idempotence", FAILED, 3.0, ("redis-1: changed again: Redis | Restart \x1b<it>", "and more")),
+        RecordedStep("verify", ERROR, 4.0, ("no luck",)),
+        RecordedStep("destroy", SKIPPED),
     ),
 )
 
 
 def test_the_readme_shows_the_table_of_a_role_that_passes(capsys: pytest.CaptureFixture[str]) -> None:
-    _print_outcomes(Console(), [Outcome(Case("motd", "trixie"), (Step("create", OK, 30.0), Step("verify", OK, 12.0)))])
+    _print_outcomes(
+        Console(),
+        [Outcome(Case("motd", "trixie"), (RecordedStep("create", OK, 30.0), RecordedStep("verify", OK, 12.0)))],
+    )
     assert capsys.readouterr().out in texts("README.md", "text")
 
 
@@ -186,7 +189,7 @@ def test_warnings_about_the_checks_of_a_role_are_notes(monkeypatch: pytest.Monke
 
 def test_a_junit_report_with_a_masked_secret_is_valid_xml() -> None:
     conceal("token", "salt&pepper")
-    report = junit.report([Outcome(CASE, (Step("verify", ERROR, 1.0, ("refused salt&pepper",)),))])
+    report = junit.report([Outcome(CASE, (RecordedStep("verify", ERROR, 1.0, ("refused salt&pepper",)),))])
     assert "pepper" not in report
     assert ElementTree.fromstring(report.encode()).findtext(".//error") == "refused <secret token>"
 
@@ -242,7 +245,7 @@ def test_the_group_of_one_service_may_read_its_secret(tmp_path, members, is_priv
 
 def test_a_failure_has_its_evidence_in_the_report_and_names_no_deleted_log() -> None:
     done = subprocess.CompletedProcess([], 1, "", "primetime: it failed\nprimetime: log: /run/primetime/a/b.log\n")
-    step = Step("converge", ERROR, said=tuple(steps.error_lines(done)), evidence=("journal of a: \x1bwhy",))
+    step = RecordedStep("converge", ERROR, said=tuple(steps.error_lines(done)), evidence=("journal of a: \x1bwhy",))
     report = ElementTree.fromstring(junit.report([Outcome(Case("redis", "trixie"), (step,))]))
     assert report.findtext(".//error") == "it failed\njournal of a: ?why"
 

@@ -9,7 +9,7 @@ from primetime.core.event import SALTS, ulid
 from primetime.shows.ledger import check, rehearsal_check
 from primetime.shows.ledger.report import text_lines
 from primetime.shows.ledger.spool_survey import SurveyedSpool
-from primetime.shows.rehearsal import certificate
+from primetime.shows.rehearsal import rehearsal_report
 from primetime.shows.rehearsal.ids import new_run
 from primetime.shows.rehearsal.plan import Burst, Plan
 from primetime.shows.rehearsal.record import Record
@@ -34,7 +34,7 @@ def folder(tmp_path, hbase, monkeypatch):
     monkeypatch.setattr(rehearsal_check, "MAX_FULL_READ_EVENTS", ACKNOWLEDGED - 1)
     outcomes = bytes([ACKED] * (ACKNOWLEDGED // 10)).ljust(SENT // 10, bytes([REFUSED]))
     Record.of(BURST, Tally(outcomes, 1.0, 2.0, [SENT], {1: 1}, {}, 0, [])).save(folder := tmp_path / BURST.run)
-    certificate.check(folder, hbase).save(folder / "certificate.json")
+    rehearsal_report.check(folder, hbase).save(folder / "certificate.json")
     return folder
 
 
@@ -68,7 +68,7 @@ def test_a_small_run_is_read_whole(folder, hbase, monkeypatch):
 
 
 def test_a_run_that_was_not_complete_or_has_no_certificate_is_read_whole(folder, hbase):
-    replace(certificate.check(folder, hbase), missing=1).save(folder / "certificate.json")
+    replace(rehearsal_report.check(folder, hbase), missing=1).save(folder / "certificate.json")
     assert report(folder, hbase).sampled == []
     (folder / "certificate.json").unlink()
     found = report(folder, hbase)

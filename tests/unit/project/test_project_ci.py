@@ -21,7 +21,7 @@ from primetime.converge.removal.record import Resources
 from primetime.core import program
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_VARIABLE, REPO, role_folders
-from primetime.core.records.steps import FAILED, OK, Step
+from primetime.core.records.steps import FAILED, OK, RecordedStep
 from primetime.core.terminal.console import Console
 from primetime.drivers.nspawn.state import NETWORK_NAME
 from primetime.logs.query import STORE_FOLDER
@@ -443,9 +443,9 @@ def test_a_pipeline_of_other_work_at_the_top_stays(project, capsys):
 
 
 def test_github_gets_each_failed_check_once_with_its_line_and_difference(project, tmp_path):
-    check = Step("it, 100%", FAILED, said=("assert 1 == 2", "- 2", "+ 1"), place="roles/counter/verify.py:7")
+    check = RecordedStep("it, 100%", FAILED, said=("assert 1 == 2", "- 2", "+ 1"), place="roles/counter/verify.py:7")
     suites = (("counter-1: counter", "counter", [check]),)
-    step = Step("verify", FAILED, said=("it fails",), evidence=describe_failed_checks(suites))
+    step = RecordedStep("verify", FAILED, said=("it fails",), evidence=describe_failed_checks(suites))
     assert step.evidence == ("roles/counter/verify.py:7: counter-1: counter: it, 100%", "  - 2", "  + 1")
     command("init", "--ci", "github")
     project.write("ci/out/validate.xml", junit.report([Outcome(Case("counter", "trixie"), (step,), checks=suites)]))

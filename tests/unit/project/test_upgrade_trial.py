@@ -14,7 +14,7 @@ import yaml
 from primetime.cli import _parser, validate
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.paths import PROJECT_FILE, PROJECT_VARIABLE, REPO, cache
-from primetime.core.records.steps import Step
+from primetime.core.records.steps import RecordedStep
 from primetime.core.terminal.console import Console
 from primetime.project.git_history import merge_base
 from primetime.project.role_matrix.steps import THIS
@@ -277,7 +277,7 @@ def test_services_are_compared_by_the_ids_of_their_runs() -> None:
 
 def test_reports_claim_only_what_was_measured() -> None:
     def report(missing: list[str] | None, verdict: str) -> Report:
-        found = Findings([Step("storing", verdict, said=("``` <b> \x1b",))], acknowledged=1000, missing=missing)
+        found = Findings([RecordedStep("storing", verdict, said=("``` <b> \x1b",))], acknowledged=1000, missing=missing)
         return Report("tv", "main", "a" * 40, found)
 
     assert report([], "ok").outcome == "ok, nothing lost"
@@ -298,6 +298,6 @@ def test_a_change_that_deletes_the_warehouse_s_host_has_not_lost_nothing() -> No
     assert purged(copy(a="hdfs/datanode", b="hdfs/datanode"), copy(a="hdfs/datanode")) == []
     assert purged(copy(a="monitoring", b="monitoring"), copy(a="monitoring")) == ["monitoring on b-1"]
     findings = Findings(
-        [Step("storing", "ok")], acknowledged=9, missing=[], purged=purged(before, copy(new="warehouse"))
+        [RecordedStep("storing", "ok")], acknowledged=9, missing=[], purged=purged(before, copy(new="warehouse"))
     )
     assert Report("tv", "main", "a", findings).outcome == "ok, but the change deletes the data of warehouse on db-1"

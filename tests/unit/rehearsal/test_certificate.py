@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from primetime.core.errors import PrimetimeError
-from primetime.shows.rehearsal.certificate import Certificate, certify, check
 from primetime.shows.rehearsal.ids import new_run
 from primetime.shows.rehearsal.machine_load import MachineLoad
 from primetime.shows.rehearsal.plan import BYTES_VERSION, Burst, Plan
 from primetime.shows.rehearsal.read_back import StoredEvents
 from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport, certify, check
 from primetime.shows.rehearsal.worker_messages import ACKED, REFUSED, UNANSWERED, Tally
 from tests.support.hbase.memory_hbase import ReadHbase
 
@@ -184,7 +184,7 @@ def test_the_json_has_the_fields_of_the_contract(folder: Path, hbase: ReadHbase)
     assert set(check(folder, hbase).to_json()) == {*contract.split(), "viewer_tokens"}
 
 
-def unanswered(burst: Burst) -> Certificate:
+def unanswered(burst: Burst) -> RehearsalReport:
     tally = Tally(bytes([UNANSWERED] * 20), None, None, [], {}, {}, 0, [])
     return certify(Record.of(burst, tally), StoredEvents(burst))
 

@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from primetime.shows.rehearsal.certificate_page import HEIGHT, LEFT, MAX_BARS, TOP, WIDTH, curve, page
 from primetime.shows.rehearsal.environment import RunEnvironment
+from primetime.shows.rehearsal.report_page import HEIGHT, LEFT, MAX_BARS, TOP, WIDTH, curve, page
 from tests.support.rehearsal.certificates import FAILED, PASSED
 
 WHERE = RunEnvironment(

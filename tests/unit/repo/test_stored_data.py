@@ -34,8 +34,8 @@ from primetime.drivers.ssh.site import OURS, Site
 from primetime.inventory.records import app_release, converge_record, guard_record, member_record
 from primetime.inventory.records.cluster_state import state_of
 from primetime.logs import archive_job
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.record import Record
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 from primetime.topology import load
 from primetime.topology.parsing import hosts_from
 from primetime.topology.secrets.keys import Key
@@ -160,7 +160,7 @@ def test_hosts_from_another_tool(written_by):
 
 
 def test_a_certificate_of_a_rehearsal(written_by):
-    certificate = Certificate.load(written_by("0.1.0") / "certificate.json")
+    certificate = RehearsalReport.load(written_by("0.1.0") / "certificate.json")
     assert certificate.text_lines()[-1] == "passed: all 20 acknowledged updates are stored"
 
 

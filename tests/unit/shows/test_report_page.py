@@ -15,8 +15,8 @@ from primetime.core.records.verdict import Verdict
 from primetime.core.shows.brand import Brand
 from primetime.logs.query import parse_time
 from primetime.shows.polls.vote_results import Result
-from primetime.shows.rehearsal.certificate import Certificate
-from primetime.shows.rehearsal.certificate_page import curve
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
+from primetime.shows.rehearsal.report_page import curve
 from primetime.shows.report import time_range
 from primetime.shows.report.chart import HEIGHT, LEFT, TOP, WIDTH, chart, rounded_up
 from primetime.shows.report.collect import _arrivals, live, read_stored_show
@@ -40,11 +40,11 @@ TONIGHT = Broadcast(
 WINDOW = Window(AT, AT + timedelta(minutes=10), "as asked for")
 
 
-def run_at(moment: datetime) -> Certificate:
+def run_at(moment: datetime) -> RehearsalReport:
     return replace(PASSED, started=moment.isoformat())
 
 
-def rehearsal(certificate: Certificate) -> RehearsalSummary:
+def rehearsal(certificate: RehearsalReport) -> RehearsalSummary:
     return RehearsalSummary(certificate, curve(certificate.per_second, 1.0, certificate.stored_seconds))
 
 

@@ -13,8 +13,8 @@ from primetime.shows.stage import act, actions
 from primetime.shows.stage.backlog import Backlog
 from primetime.shows.stage.director import Director
 from primetime.shows.stage.poller import Billing, Poller
+from primetime.workflows.control.page_state import ActionState, PageState, Proof, Queue
 from primetime.workflows.control.session_state import StateFile, announce_reset, session_lock
-from primetime.workflows.control.snapshot import ActionState, Proof, Queue, Snapshot
 from tests.support.servers.stage import FakeCluster, FakeReadings
 from tests.support.waiting import wait_for
 
@@ -167,7 +167,7 @@ def test_a_failed_moment_shows_its_reason_and_is_repaired(director: Director, mo
 def test_a_moment_that_fails_before_its_repair_is_repaired(director: Director) -> None:
     snapshot = director.snapshot()
 
-    def fail_snapshot() -> Snapshot:
+    def fail_snapshot() -> PageState:
         if did(director):
             raise PrimetimeError("the numbers are gone")
         return snapshot

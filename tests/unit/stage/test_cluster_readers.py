@@ -13,8 +13,8 @@ from primetime.core.texts import Texts
 from primetime.data.storage.spool.directory import SegmentId
 from primetime.data.storage.tables.ledger import Row
 from primetime.providers.local import background, expiry
-from primetime.shows.stage.certificate_summary import summary
 from primetime.shows.stage.expiry_time import Expiry
+from primetime.shows.stage.report_summary import summary
 from primetime.topology import load
 from primetime.workflows.control import ledger_reader
 from primetime.workflows.control.cluster_readers import PollSelector, map_areas, queues
@@ -22,7 +22,7 @@ from primetime.workflows.control.collector_metrics import CollectorState, Counte
 from primetime.workflows.control.ledger_reader import RunComparisons
 from primetime.workflows.control.node_details import parse_metrics
 from primetime.workflows.control.own_commands import group_digits
-from primetime.workflows.control.snapshot import Poll, Queue
+from primetime.workflows.control.page_state import Poll, Queue
 from tests.support.servers.stage import CERTIFICATE
 
 

@@ -12,7 +12,7 @@ from primetime.shows.stage.poll_actions import with_poll_actions
 from primetime.shows.stage.room import Room
 from primetime.shows.stage.session import upcoming
 from primetime.topology import load
-from primetime.workflows.control.snapshot import Next
+from primetime.workflows.control.page_state import Next
 
 TWO = (Cue(10, "First", "b"), Cue(20, "Second", "v"))
 

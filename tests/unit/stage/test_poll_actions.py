@@ -20,8 +20,8 @@ from primetime.shows.stage.phone_votes import Audience
 from primetime.shows.stage.poll_actions import with_poll_actions
 from primetime.shows.stage.poller import Billing, Poller
 from primetime.shows.stage.room import Room
+from primetime.workflows.control.page_state import Proof
 from primetime.workflows.control.session_state import StateFile
-from primetime.workflows.control.snapshot import Proof
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import SPEC, Operator, ballot, order, phone_vote
 from tests.support.servers.stage import FakeCluster, FakeReadings

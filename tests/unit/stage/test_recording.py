@@ -8,13 +8,13 @@ import pytest
 
 from primetime.shows.stage.public_fields import HostNames
 from primetime.shows.stage.recording import Recording, html
-from primetime.workflows.control.snapshot import ActionState, Counter, Node, Poll, Proof, Queue, Snapshot
+from primetime.workflows.control.page_state import ActionState, Counter, Node, PageState, Poll, Proof, Queue
 
 
 def snapshot(at_ms: int, last: int = 0, **more: Any) -> dict[str, Any]:
     counter = Counter(last=last, rate=last // 5, history=(1, 2, 3))
     nodes = (Node("collector-1", "collector", "10.0.0.2", ("collector",)),)
-    base = Snapshot("demo", "quiz", 10, 100_000, at_ms, counter, more.pop("proof", None), nodes, **more)  # type: ignore[arg-type]
+    base = PageState("demo", "quiz", 10, 100_000, at_ms, counter, more.pop("proof", None), nodes, **more)  # type: ignore[arg-type]
     return base.to_json()
 
 

@@ -30,7 +30,7 @@ from primetime.core.terminal.console import Console
 from primetime.data.archive import shows as archive
 from primetime.data.archive.databases.address import address
 from primetime.data.archive.places import Folder
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.receipts import unwrap
 from primetime.data.storage.spool.directory import Spool
@@ -210,6 +210,6 @@ def check_archive(hbase: MemoryHbase, folder: Path, sent: list[bytes]) -> None:
 
 def check_backup(hbase: MemoryHbase, folder: Path) -> None:
     vault, restored = Vault(Folder(folder / "backup"), KEY), MemoryHbase()
-    backup = snapshot.create_backup(hbase, vault, snapshot.Backup("test", 1_700_000_000_000), None, quiet)
-    snapshot.restore(restored, vault, backup, quiet)
+    backup = backup_set.create_backup(hbase, vault, backup_set.Backup("test", 1_700_000_000_000), None, quiet)
+    backup_set.restore(restored, vault, backup, quiet)
     assert sorted(restored.events()) == sorted(hbase.events())

@@ -6,7 +6,7 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError
 from primetime.data.archive import shows
 from primetime.data.archive.places import BucketAccess, open_destination
-from primetime.data.backup import history, manifest, pieces, snapshot
+from primetime.data.backup import backup_set, history, manifest, pieces
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.receipts import Receipt
 from primetime.data.storage.tables import erasures
@@ -74,7 +74,7 @@ def test_a_restore_names_all_objects_to_thaw(site):
     site.freeze("pieces/")
     with pytest.raises(PrimetimeError, match="3 objects of the backup are in cold storage") as refused:
         restored(site.vault)
-    assert all(snapshot.check(site.vault, TOPOLOGY, quiet).values())
+    assert all(backup_set.check(site.vault, TOPOLOGY, quiet).values())
     assert "until they are thawed" in site.warnings[0]
     site.s3.thawed = {line.strip().removeprefix(f"s3://{NAME}/") for line in str(refused.value).splitlines()[1:]}
     assert restored(site.vault).events() == site.store.events()
@@ -109,7 +109,7 @@ def test_kept_backups_and_erasures_outlive_an_expiry(site):
     before = set(site.s3.objects)
     site.s3.advance(site.s3.now_s + 14 * 86_400)
     assert set(site.s3.objects) == before
-    assert list(snapshot.check(site.vault, TOPOLOGY, quiet).values()) == [[]] * 4
+    assert list(backup_set.check(site.vault, TOPOLOGY, quiet).values()) == [[]] * 4
     assert "deletes files of the backups after 30 days" in site.warnings[0]
 
 

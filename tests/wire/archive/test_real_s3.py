@@ -10,7 +10,7 @@ import pytest
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.data.archive import shows
 from primetime.data.archive.places import open_destination
-from primetime.data.backup import erasure_log, lock, snapshot
+from primetime.data.backup import backup_set, erasure_log, lock
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.tables.erasures import Erasures
 from primetime.drivers.aws import s3
@@ -41,7 +41,7 @@ def test_a_backup_is_repaired_pruned_and_restored(server: S3Server, address: str
         store.ship(show, "anna", "ben")
     [piece] = back_up(store, vault).backup.shows[SHOWS[0]].pieces
     server.client().put_object(Bucket=BUCKET, Key=f"{tmp_path.name}/{piece}", Body=b"")
-    assert list(snapshot.check(vault, TOPOLOGY, quiet).values()) == [[piece]]
+    assert list(backup_set.check(vault, TOPOLOGY, quiet).values()) == [[piece]]
     store.ship(SHOWS[1], "cleo")
     taken = back_up(store, vault, keep=1)
     assert (taken.repaired, vault.pieces(TOPOLOGY).keys()) == ([piece], taken.backup.pieces())

@@ -16,8 +16,8 @@ from primetime.data.storage.tables.ledger import everything
 from primetime.shows.ledger.check import report as ledger_report
 from primetime.shows.ledger.report import Report
 from primetime.shows.ledger.spool_survey import SurveyedSpool
-from primetime.shows.rehearsal.certificate import Certificate, check
 from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport, check
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import rehearse_on, shipper
 from tests.support.servers.collector_server import SHOW, Server, collector
@@ -53,7 +53,7 @@ class Scene:
         left = [states.get(str(segment), "open") for segment in Spool(self.server.spool).scan()]
         return "open" not in left and "done" not in left and "open" not in states.values()
 
-    def certificate(self) -> Certificate:
+    def certificate(self) -> RehearsalReport:
         hbase = Hbase("127.0.0.1", self.gateway.port)
         try:
             return check(self.folder / "runs" / self.run, hbase)

@@ -19,7 +19,7 @@ from primetime.shows.report.time_range import Window
 from primetime.shows.stage.room import Room
 from primetime.topology import load
 from primetime.workflows.control import cluster_readers
-from primetime.workflows.control.snapshot import Poll
+from primetime.workflows.control.page_state import Poll
 from tests.support.polls import OPENED_MS, SPEC, Shipper, ballot
 from tests.support.shipping import SHOW, Writer
 from tests.support.waiting import wait_for

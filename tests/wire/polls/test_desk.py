@@ -24,7 +24,7 @@ from primetime.core.paths import home
 from primetime.core.records import identity
 from primetime.data.storage.hbase import HbaseUnavailable
 from primetime.data.storage.polls import in_hbase
-from primetime.shows.flow.vote_flow import Step
+from primetime.shows.flow.vote_flow import FlowStage
 from primetime.shows.polls import lifecycle
 from primetime.shows.stage.desk import links, orders, readings, session, view
 from primetime.topology import load
@@ -283,7 +283,7 @@ def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(st
     studio.order(anna, "open")
     wait_for(lambda: anna.state()["verdict"]["state"] == "yes", "votes count")
     studio.server.kill()
-    studio.steps = {**studio.steps, "counted": Step("no", "store-1: redis is down")}
+    studio.steps = {**studio.steps, "counted": FlowStage("no", "store-1: redis is down")}
     wait_for(lambda: anna.state()["verdict"]["state"] == "no", "the worst step is the verdict")
     studio.order(anna, "close")
     anna.sees(state="counting", total=None)

@@ -13,7 +13,7 @@ from selenium.webdriver.common.by import By
 
 from primetime.core.texts import Texts
 from primetime.data.storage.polls import in_hbase
-from primetime.shows.flow.vote_flow import Step
+from primetime.shows.flow.vote_flow import FlowStage
 from primetime.topology import load
 from tests.support.browser import chromium
 from tests.support.desk import DeskStudio, Page
@@ -144,7 +144,7 @@ def test_a_producer_runs_a_poll_and_each_state_fits_each_screen(studio, page, la
         page.order("final", "undo")
         page.is_in_state("final", "open")
         steps = studio.steps
-        studio.steps = {**steps, "counted": Step("no", "collector-1: primetime-shipper is down")}
+        studio.steps = {**steps, "counted": FlowStage("no", "collector-1: primetime-shipper is down")}
         studio.lag_s = 42.0
         page.shows("#answer", t("desk.verdict_no"))
         page.shows("#current .age.bad", "4")

@@ -11,7 +11,7 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.core.paths import REPO
 from primetime.core.shows.brand import Brand
 from primetime.data.archive.places import Folder
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.backup.taking import Shrunk
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.polls import in_hbase
@@ -188,14 +188,14 @@ def test_a_backup_keeps_times_receipts_and_ballots(closed, tmp_path, is_final):
     if is_final:
         closed.result()
     vault, restored = Vault(Folder(tmp_path / "backups"), backups.KEY), Operator(None)
-    backup = snapshot.create_backup(closed.hbase, vault, snapshot.Backup("demo", CLOSED_MS), None, print)
-    assert snapshot.compare(restored.hbase, snapshot.restore(restored.hbase, vault, backup, print), print) == []
+    backup = backup_set.create_backup(closed.hbase, vault, backup_set.Backup("demo", CLOSED_MS), None, print)
+    assert backup_set.compare(restored.hbase, backup_set.restore(restored.hbase, vault, backup, print), print) == []
     restored.survey = closed.survey
     assert restored.result().tally == closed.result().tally
     assert recount(export(restored, tmp_path / "notary").parent) == {"a": 2, "b": 1}
     del closed.hbase.tables["polls"]
     with pytest.raises(Shrunk, match=f"polls of {SHOW}"):
-        snapshot.create_backup(closed.hbase, vault, snapshot.Backup("demo", CLOSED_MS + 5000), backup, print)
+        backup_set.create_backup(closed.hbase, vault, backup_set.Backup("demo", CLOSED_MS + 5000), backup, print)
 
 
 def test_a_report_counts_by_its_period_until_the_poll_has_times(operator, shipper, spool):

@@ -12,8 +12,8 @@ from bench.ports import free_port
 from primetime.core.errors import PrimetimeError
 from primetime.data.storage.hbase import Hbase
 from primetime.data.storage.tables.events import events
-from primetime.shows.rehearsal.certificate import check
 from primetime.shows.rehearsal.plan import Plan
+from primetime.shows.rehearsal.rehearsal_report import check
 from primetime.shows.rehearsal.run import rehearse
 from tests.support.hbase.gateway import GatewayServer
 from tests.support.rehearsal.whole_path import PLAN, rehearse_on, shipper, silent

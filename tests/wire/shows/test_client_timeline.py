@@ -17,7 +17,7 @@ from primetime.shows.report.summary import ReportData, watch
 from primetime.shows.report.time_range import Window
 from primetime.shows.report.timeline import Mark
 from primetime.shows.stage.client_timeline import ClientTimeline
-from primetime.workflows.control.snapshot import Curve
+from primetime.workflows.control.page_state import Curve
 from tests.support.browser import only_chromium
 from tests.support.monitoring.felt_evening import BEGINS, EVERY_S, RUNS, WINDOW, history
 from tests.support.servers.prometheus_server import prometheus_server

@@ -14,7 +14,7 @@ from primetime.agents.audience.settle import settle
 from primetime.agents.shipper import forgotten_cache
 from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.data.archive.places import Folder
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.spool.directory import Spool
 from primetime.data.storage.tables import forgotten
@@ -109,13 +109,13 @@ def test_backups_do_not_restore_a_forgotten_viewer(tmp_path: Path) -> None:
         hbase.store(line.encode())
     hbase.count_read("quiz-1", b"a-w00-0000000001", 2)
     hbase.put("ledger", {b"a-w00-0000000001": [(b"stored:quiz-1", b"2", 1)]})
-    old = snapshot.create_backup(hbase, vault, snapshot.Backup("t", 1), None, quiet)
+    old = backup_set.create_backup(hbase, vault, backup_set.Backup("t", 1), None, quiet)
     forgotten.add(hbase, "demo", "anna")
     forget_viewer.from_hbase(hbase, forget_viewer.find_events(hbase, {"anna"}, quiet))
-    snapshot.restore(hbase, vault, old, quiet)
+    backup_set.restore(hbase, vault, old, quiet)
     assert len(hbase.events()) == 1
-    new, fresh = snapshot.create_backup(hbase, vault, snapshot.Backup("t", 2), old, quiet), ReadHbase()
+    new, fresh = backup_set.create_backup(hbase, vault, backup_set.Backup("t", 2), old, quiet), ReadHbase()
     assert new.events == 1
-    snapshot.restore(fresh, vault, new, quiet)
-    snapshot.restore(fresh, vault, old, quiet)  # the list came with the new one
+    backup_set.restore(fresh, vault, new, quiet)
+    backup_set.restore(fresh, vault, old, quiet)  # the list came with the new one
     assert len(fresh.events()) == 1

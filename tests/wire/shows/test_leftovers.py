@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from primetime.data.archive.places import Folder
-from primetime.data.backup import coverage, imported, left_out, manifest, snapshot
+from primetime.data.backup import backup_set, coverage, imported, left_out, manifest
 from primetime.data.backup.erased_cells import without
 from primetime.data.backup.taking import Options
 from primetime.data.backup.vault import Vault
@@ -101,9 +101,9 @@ def test_friends_and_rundowns_survive_an_empty_or_failing_warehouse(server: Post
     back_up(store, vault, keep=1)  # the topology has no warehouse at present
     store.forget("anna", vault)
     store.delete_show("news", vault)
-    backup = snapshot.restore(Store(), vault, snapshot.read(vault, TOPOLOGY), quiet)
+    backup = backup_set.restore(Store(), vault, backup_set.read(vault, TOPOLOGY), quiet)
     friends, rundown = (
-        list(without(backup.erased, table, "", snapshot.cells_of(vault, backup.warehouse[table])))
+        list(without(backup.erased, table, "", backup_set.cells_of(vault, backup.warehouse[table])))
         for table in (imported.FRIENDS, imported.RUNDOWN)
     )
     with server.connect("controller") as postgres:

@@ -10,7 +10,7 @@ from selenium.webdriver.common.by import By
 
 from primetime.shows.report.timeline import Mark
 from primetime.shows.stage.phone_votes import Audience
-from primetime.workflows.control.snapshot import AppVersion, Clients, Node
+from primetime.workflows.control.page_state import AppVersion, Clients, Node
 from tests.support.browser import only_chromium
 from tests.support.servers.collector_server import SHOW
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage

@@ -13,7 +13,7 @@ from primetime.shows.audience import questions
 from primetime.shows.audience.rundown import Part
 from primetime.shows.stage import audience_curve
 from primetime.shows.stage.audience_curve import AudienceCurve
-from primetime.workflows.control.snapshot import Curve
+from primetime.workflows.control.page_state import Curve
 from tests.support.broadcasts import deliver, event
 from tests.support.browser import only_chromium
 from tests.support.servers.postgres_server import PostgresServer

@@ -21,7 +21,7 @@ from primetime.shows.stage.phone_votes import Audience
 from primetime.shows.stage.poller import Billing
 from primetime.shows.stage.room import Room
 from primetime.topology import load
-from primetime.workflows.control.snapshot import Node, Poll, Proof
+from primetime.workflows.control.page_state import Node, Poll, Proof
 from tests.support.browser import chromium, only_chromium
 from tests.support.servers.collector_server import SHOW, collector
 from tests.support.servers.stage import NODES, FakeReadings, Running, stage

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from primetime.workflows.control.snapshot import Poll, Proof
+from primetime.workflows.control.page_state import Poll, Proof
 from tests.support.browser import chromium
 from tests.support.servers.stage import NODES, FakeReadings, stage
 from tests.support.stage_page import collectors, open_, text

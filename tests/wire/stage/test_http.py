@@ -15,7 +15,7 @@ from primetime.core.errors import PrimetimeError
 from primetime.shows.stage import poller
 from primetime.shows.stage.phone_votes import Audience
 from primetime.shows.stage.server import LOOPBACK, listening
-from primetime.workflows.control.snapshot import Poll
+from primetime.workflows.control.page_state import Poll
 from tests.support.servers.stage import Running, stage
 from tests.support.waiting import TIMEOUT_S, wait_for
 

@@ -24,7 +24,7 @@ from primetime.data.storage.polls import in_hbase
 from primetime.data.storage.polls.records import Poll
 from primetime.shows.polls.exports import notary
 from primetime.shows.polls.vote_results import Result
-from primetime.shows.rehearsal.certificate_page import curve
+from primetime.shows.rehearsal.report_page import curve
 from primetime.shows.report.chart import chart
 from primetime.shows.report.page import page
 from primetime.shows.report.prometheus import Series
@@ -35,7 +35,7 @@ from primetime.shows.stage.phone_votes import Audience
 from primetime.shows.stage.room import Room
 from primetime.topology import Topology, load, parse
 from primetime.workflows.control.cluster_readers import map_areas
-from primetime.workflows.control.snapshot import Curve, LastBurst, Node
+from primetime.workflows.control.page_state import Curve, LastBurst, Node
 from tests.support.browser import only_chromium
 from tests.support.hbase.memory_hbase import ReadHbase
 from tests.support.polls import Operator, ballot

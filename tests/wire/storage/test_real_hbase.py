@@ -11,7 +11,7 @@ from primetime.agents.shipper.hbase_sink import HbaseSink
 from primetime.core import http_client
 from primetime.core.waiting import wait_for
 from primetime.data.archive.places import Folder
-from primetime.data.backup import snapshot
+from primetime.data.backup import backup_set
 from primetime.data.backup.vault import Vault
 from primetime.data.storage.hbase import Hbase, HbaseUnavailable, admin
 from primetime.data.storage.hbase.encoding import ConditionalPut
@@ -166,10 +166,10 @@ def test_a_backup_is_restored_directly_at_the_regionservers(
     store, vault = backups.Store(), Vault(Folder(tmp_path), backups.KEY)
     store.ship(backups.SHOWS[0], *(f"viewer-{number}" for number in range(500)))
     backup = backups.back_up(store, vault).backup
-    monkeypatch.setattr(snapshot, "PUT_CELLS", 100)
+    monkeypatch.setattr(backup_set, "PUT_CELLS", 100)
     through_gateway = list[str]()
     with closing(ReadingHbase(*real_hbase.gateway, TIMEOUT_S, [], {})) as hbase:
         monkeypatch.setattr(hbase, "put", lambda *put: through_gateway.append(put[0]) or Hbase.put(hbase, *put))
-        assert snapshot.restore(hbase, vault, backup, print).events == 500
-        assert snapshot.compare(hbase, backup, print) == []
+        assert backup_set.restore(hbase, vault, backup, print).events == 500
+        assert backup_set.compare(hbase, backup, print) == []
     assert through_gateway.count("events") < 5  # a region that is still opening may refuse a batch

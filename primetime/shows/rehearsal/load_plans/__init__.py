@@ -21,7 +21,7 @@ DRAWN = 13  # random characters of an id, 65 bits, which makes collisions unlike
 
 
 @dataclass(frozen=True)
-class Step:
+class TimedEvent:
     """An event that each viewer sends at a random time within `lasts_s` seconds after `begins_s`."""
 
     name: str
@@ -69,13 +69,13 @@ class Load:
         return self.join_s + self.answer_s + self.tail_s
 
     @property
-    def steps(self) -> tuple[Step, Step, Step]:
+    def steps(self) -> tuple[TimedEvent, TimedEvent, TimedEvent]:
         question_s = self.join_s
         after_s = self.join_s + self.answer_s
         return (
-            Step("join", "join", {"device": "phone"}, 0, self.join_s),
-            Step("answer", "vote", {"poll": self.poll, "choice": "CHOICE"}, question_s, self.answer_s),
-            Step("tail", "share", {"with": "friends"}, after_s, self.tail_s),
+            TimedEvent("join", "join", {"device": "phone"}, 0, self.join_s),
+            TimedEvent("answer", "vote", {"poll": self.poll, "choice": "CHOICE"}, question_s, self.answer_s),
+            TimedEvent("tail", "share", {"with": "friends"}, after_s, self.tail_s),
         )
 
     @property

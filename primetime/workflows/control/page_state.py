@@ -194,7 +194,7 @@ class View:
 
 
 @dataclass(frozen=True)
-class Snapshot:
+class PageState:
     """All data of the live page.
 
     - `goal`: the size of a burst, 1:`scale` of a million

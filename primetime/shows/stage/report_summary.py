@@ -5,7 +5,7 @@ from typing import Any
 from primetime.core.errors import NotAsDeclared
 from primetime.core.records.verdict import Outcome
 from primetime.core.texts import ENGLISH, Texts
-from primetime.shows.rehearsal.certificate import COLLECTOR_FAULTS
+from primetime.shows.rehearsal.rehearsal_report import COLLECTOR_FAULTS
 
 _FAULTS = ("unanswered", "refused", "dead_lettered", "unopened")  # keys of a certificate, and of their texts
 

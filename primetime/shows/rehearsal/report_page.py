@@ -1,4 +1,4 @@
-"""Renders a certificate as a single HTML file with a chart of the burst. The text is in certificate_page.html.j2."""
+"""Renders a certificate as a single HTML file with a chart of the burst. The text is in report_page.html.j2."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from primetime.core import html
-from primetime.shows.rehearsal.certificate import Certificate
 from primetime.shows.rehearsal.environment import RunEnvironment
+from primetime.shows.rehearsal.rehearsal_report import RehearsalReport
 
 WIDTH = html.BURST.inner_width
 HEIGHT = html.BURST.inner_height
@@ -41,7 +41,7 @@ class Curve:
 
 
 def page(
-    certificate: Certificate,
+    certificate: RehearsalReport,
     per_tenth: Sequence[int],
     circumstances: RunEnvironment | None,
     shipped: Sequence[tuple[float, int]] = (),
@@ -53,14 +53,14 @@ def page(
     """
     return html.render(
         __package__,
-        "certificate_page.html.j2",
+        "report_page.html.j2",
         certificate=certificate,
         circumstances=circumstances,
         curve=of_burst(certificate, per_tenth, shipped),
     )
 
 
-def of_burst(certificate: Certificate, per_tenth: Sequence[int], shipped: Sequence[tuple[float, int]]) -> Curve:
+def of_burst(certificate: RehearsalReport, per_tenth: Sequence[int], shipped: Sequence[tuple[float, int]]) -> Curve:
     """The chart of a certified burst, with the parameters of `page`."""
     counts, step_s = (per_tenth, 0.1) if per_tenth else (certificate.per_second, 1.0)
     return curve(counts, step_s, certificate.stored_seconds, shipped)

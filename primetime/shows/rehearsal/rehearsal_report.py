@@ -33,7 +33,7 @@ _LIMITS = {
 
 
 @dataclass(frozen=True)
-class Certificate:
+class RehearsalReport:
     """The result of a rehearsal.
 
     `accept_seconds`, `p50_ms` and `p99_ms` are None if nothing was acknowledged, `stored_seconds` if some events were
@@ -70,7 +70,7 @@ class Certificate:
     viewer_tokens: bool = False
 
     @classmethod
-    def load(cls, path: Path) -> Certificate:
+    def load(cls, path: Path) -> RehearsalReport:
         """Read a certificate of any version. Its verdict is derived again."""
         saved = json.loads(path.read_text())
         return cls(**{key.name: saved[key.name] for key in fields(cls) if key.name in saved})
@@ -170,13 +170,13 @@ class Certificate:
         return lines
 
 
-def certify(record: Record, in_store: StoredEvents) -> Certificate:
+def certify(record: Record, in_store: StoredEvents) -> RehearsalReport:
     """Create the certificate from the record of a run and the events found in HBase."""
     burst = record.burst
     acked = record.numbers(ACKED)
     missing = in_store.missing(acked)
     stored = in_store.stored.count(1)
-    return Certificate(
+    return RehearsalReport(
         run=burst.run,
         show=burst.plan.show,
         started=datetime.fromtimestamp(started_ms(burst.run) / 1000, UTC).isoformat(timespec="milliseconds"),
@@ -207,12 +207,12 @@ def certify(record: Record, in_store: StoredEvents) -> Certificate:
     )
 
 
-def check(folder: Path, hbase: Hbase) -> Certificate:
+def check(folder: Path, hbase: Hbase) -> RehearsalReport:
     """Certify a finished run again with the present content of HBase. `folder` has its record."""
     record = Record.load(folder)
     in_store = StoredEvents(record.burst)
     in_store.read(hbase)
     saved = folder / "certificate.json"
     certificate = certify(record, in_store)
-    faults = Certificate.load(saved).faults if saved.exists() else {}
+    faults = RehearsalReport.load(saved).faults if saved.exists() else {}
     return replace(certificate, faults=faults)

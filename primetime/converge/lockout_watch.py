@@ -31,10 +31,10 @@ from primetime.drivers.ssh.site import LOCK
 
 LOGIN_ATTEMPTS = 4  # sshd refuses connections for a moment while it reloads
 OPERATION = name_in_deploy(BASE_DEPLOY, "Try a login after the change of sshd")
-_PROGRAM = program_beside(__file__, "login_guard.sh")
+_PROGRAM = program_beside(__file__, "lockout_watch.sh")
 
 
-class LoginGuard:
+class LockoutWatch:
     """Saves a host's means of login before the first command that may change them."""
 
     def __init__(self, state: ProjectState) -> None:
@@ -129,7 +129,7 @@ class LoginGuard:
 
     def _run(self, host: Host, action: str, then: str = "") -> tuple[bool, list[str]]:
         """Whether an action of the program has succeeded, and its output."""
-        line = shlex.join(["bash", "-c", _PROGRAM, "login_guard", action, self._folder]) + then
+        line = shlex.join(["bash", "-c", _PROGRAM, "lockout_watch", action, self._folder]) + then
         with suppress(OSError):
             is_done, output = host.run_shell_command(StringCommand(line), _shell_executable=None)
             return is_done, output.stdout_lines if is_done else output.output_lines
