@@ -1,7 +1,9 @@
 """Runs a moto server on loopback as the AWS endpoint of tests, which can check signatures."""
 
+import html
 import json
 import logging
+import re
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -179,9 +181,17 @@ def _understood(answering: BaseResponse) -> Any:
         problems = document_problems(service, target.rpartition(".")[2], json.loads(answering.body))
     elif "Action" in asked and understands(service):
         problems = request_problems(service, asked)
-    if problems:
-        return 400, {}, query_error("ValidationError", f"as AWS publishes it: {problems}")
-    return _answered(answering)
+    refusal = (400, {}, query_error("ValidationError", f"as AWS publishes it: {problems}"))
+    answer = refusal if problems else _answered(answering)
+    return _with_error_in_json(*answer) if target else answer
+
+
+def _with_error_in_json(status: int, headers: dict, body: Any) -> tuple:
+    """A service that speaks JSON also refuses in JSON. moto refuses a signature in XML."""
+    error = status >= 400 and re.search(r"(?s)<Code>(.*?)</Code>\s*<Message>(.*?)</Message>", str(body))
+    if not error:
+        return status, headers, body
+    return status, {}, json.dumps({"__type": error[1], "message": html.unescape(error[2])})
 
 
 _answered = BaseResponse.call_action

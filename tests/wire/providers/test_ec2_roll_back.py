@@ -28,7 +28,7 @@ KEPT = {"operators": {"first": KEY}, "shows": [*EARLIER["shows"], "final"], "con
 def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(moto, monkeypatch, tmp_path):
     # The earlier user-data starts the module by the name that it had in 0.11.0, and must stay with its bundle.
     present, released = user_data.BOOT, tmp_path / "bootstrap.py"
-    released.write_text(present.read_text().replace("providers.ec2.boot", "machines.ec2"))
+    released.write_text(present.read_text().replace("primetime.providers", "primetime.machines"))
     world = SimulatedGroup(up_down.services(EVENING), boto3.client("autoscaling", REGION))
     monkeypatch.setattr(config_bundle, "files", only_topology)
     monkeypatch.setattr("primetime.providers.ec2.scaling.roll.SOAK_S", 0.0)
@@ -59,7 +59,7 @@ def test_members_get_the_earlier_settings_with_the_present_operators_and_shows(m
         assert bundled_topology(GROUP) == EARLIER | KEPT
         [template] = world.services.ec2.ex_list_launch_templates({"tag:primetime:name": "collector"})
         program = base64.b64decode(world.services.ec2.ex_get_launch_template_data(template)["UserData"])
-        assert b"primetime.machines.ec2" in program and b"primetime.providers" not in program
+        assert b"primetime.machines" in program and b"primetime.providers" not in program
         [group] = world.services.scaling.list_auto_scale_groups([GROUP])
         assert group.tags[LAUNCH_IMAGE] == IMAGE
         assert world.roll(topology, back=True) == [] and set(world.serving().values()) == {"3"}
