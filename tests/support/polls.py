@@ -145,3 +145,8 @@ class Operator:
 
     def live(self):
         return nonzero(self.client.hgetall(f"tally:{SHOW}:final"))
+
+
+def take_nothing(_usual, events, *_):
+    """In the place of `UsualVotes.take`, it leaves every event to Python."""
+    return 0, bytearray(b"\1") * len(events.times_ms)

@@ -38,8 +38,8 @@ def deploy_release(
     topology: Topology, tar: str | None, overrides: Overrides, reporter: Reporter
 ) -> tuple[releases.Release, list[str]]:
     """Deploy a built release, or else the source. Returns it, and the hosts that were down."""
-    if not tar:  # the guard would take an old submodule for a clone that is behind
-        refuse_moved_submodules(Path(deploy.declared(topology).source))
+    if topology.app and not tar:  # the guard would take an old submodule for a clone that is behind
+        refuse_moved_submodules(Path(topology.app.source))
     terms = Terms(checks_commit=True, hosts=None if _has_release(topology) else ())  # a first one interrupts nothing
     with (
         changing(topology, "app deploy", overrides, terms) as change,

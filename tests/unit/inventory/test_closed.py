@@ -32,9 +32,10 @@ def test_plan_names_an_exception():
 
 @pytest.mark.parametrize("value", ["true", "strict"])
 def test_hardened_only_refuses_plain_http(value):
+    assert parse(f"{DEMO}hardened: {value}\n", "t.yml").settings["collector_plain"] is False
     assert parse(f"{DEMO}  collector_plain: off\nhardened: {value}\n", "t.yml").hardened is True
     with pytest.raises(UsageError, match="plain HTTP"):
-        parse(f"{DEMO}hardened: {value}\n", "t.yml")
+        parse(f"{DEMO}  collector_plain: on\nhardened: {value}\n", "t.yml")
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,9 @@ EVENING = topology()
 def locking(*holders: dict[str, str]) -> Any:
     """EC2, in which the lock's name is always taken."""
     locks = [
-        SimpleNamespace(id="lt-1", name="primetime-lock-evening", tags={lock.UNTIL: str(2**32), **tags})
+        SimpleNamespace(
+            id="lt-1", name="primetime-lock-evening", tags={lock.SINCE: "0", lock.UNTIL: str(2**32), **tags}
+        )
         for tags in holders
     ]
     return SimpleNamespace(

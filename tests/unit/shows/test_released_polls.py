@@ -14,7 +14,7 @@ from primetime.shows.polls.count import ballots
 from primetime.shows.polls.exports import notary
 from tests.support import backups
 from tests.support.ledger_checks import restore, ship
-from tests.support.polls import OPENED_MS, SPEC, Operator, ballot, nonzero, recount
+from tests.support.polls import OPENED_MS, SPEC, Operator, ballot, nonzero, recount, take_nothing
 from tests.support.recorded_data import unpack
 from tests.support.shipping import SHOW, MemoryHbase, Writer
 
@@ -38,7 +38,7 @@ def test_a_released_poll_has_the_same_result_and_recount(tmp_path, state):
 def test_a_poll_of_0_6_0_has_the_same_result_and_digest(tmp_path, monkeypatch, state):
     """Some of its votes have a `place` of the app's own. It was recorded with this order of voters."""
     monkeypatch.setattr(ballots.UsualVotes, "voter_key", lambda _, user: zlib.crc32(user.encode()) % 2**30)
-    monkeypatch.setattr(ballots.UsualVotes, "take", lambda *_: 0)  # it has its own order
+    monkeypatch.setattr(ballots.UsualVotes, "take", take_nothing)  # it has its own order
     unpack("poll_of_0.6.0", tmp_path)
     released = json.loads((tmp_path / "notary/result.json").read_text())
     hbase = restore(MemoryHbase(), Vault(Folder(tmp_path / state), backups.KEY))

@@ -2,7 +2,9 @@
 
 import json
 import random
+from array import array
 from dataclasses import replace
+from itertools import compress
 
 import pytest
 
@@ -14,9 +16,9 @@ from primetime.data.storage.hbase.key_values import in_pages
 from primetime.data.storage.polls.records import Mark, Poll
 from primetime.shows.polls.count.ballots import Scan
 from primetime.shows.polls.count.counting import ALL_TIME, Count
-from primetime.shows.polls.count.usual_votes import PARTITIONS, UsualVotes
+from primetime.shows.polls.count.usual_votes import PARTITIONS, Events, UsualVotes
 from tests.support.faulty_votes import MISTAKES
-from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot
+from tests.support.polls import CLOSED_MS, OPENED_MS, SPEC, ballot, take_nothing
 from tests.support.shipping import SHOW, MemoryHbase, event
 
 USERS = ("ann", "bob", "Zoë", "", None, 7, "u" * 255, "u" * 256, "u" * 257, 'a"b')
@@ -81,27 +83,32 @@ def test_both_languages_count_alike_with_or_without_the_servers_filter(monkeypat
     compiled, filtered = read(), read(only_votes=True)
     counted = count()
     monkeypatch.setattr(UsualVotes, "count", lambda *_: None)
-    monkeypatch.setattr(UsualVotes, "take", lambda *_: 0)
+    monkeypatch.setattr(UsualVotes, "take", take_nothing)
     assert counted == count() and any(counted[1].values()) and counted[0].replaced
     monkeypatch.setattr(loops, "library", lambda: None)
     assert compiled == filtered == read() and all(compiled)
 
 
+def take(places, lines):
+    """(the number of usual votes, the lines that are left to Python)"""
+    [page] = in_pages((b"row", digest(line), line, OPENED_MS) for line in lines)
+    digests, times_ms = page.digests_and_times()
+    events, counts = Events(page.lines(), array("Q", digests), times_ms), loops.zeros(PARTITIONS)
+    taken, are_left = UsualVotes(poll_with(places)).take(events, [bytearray() for _ in range(PARTITIONS)], counts)
+    assert taken == sum(counts)
+    return taken, list(compress(lines, are_left))
+
+
 def test_the_votes_of_phones_are_usual_and_other_events_are_dropped():
     lines = [ballot("ann", "a"), ballot("bob", 1989, place=2).replace(b" ", b""), event(1), ballot("cyd", "nobody")]
-    [page] = in_pages((b"row", digest(line), line, OPENED_MS) for line in lines)
-    assert UsualVotes(poll_with(2)).take(page, [bytearray() for _ in range(PARTITIONS)], loops.zeros(PARTITIONS)) == 2
-    assert page.values() == lines[-1:]
+    assert take(2, lines) == (2, lines[-1:])
 
 
 def test_a_cell_that_is_cut_off_anywhere_is_no_usual_vote():
     vote = ballot("ann", "a")
-    [page] = in_pages((b"row", digest(vote), vote[:size], OPENED_MS) for size in range(len(vote) + 1))
-    assert UsualVotes(poll_with(1)).take(page, [bytearray() for _ in range(PARTITIONS)], loops.zeros(PARTITIONS)) == 1
+    assert take(1, [vote[:size] for size in range(len(vote) + 1)])[0] == 1
 
 
 def test_a_page_with_a_newline_in_a_cell_is_left_to_python():
-    lines, counts = [ballot("ann", "a") + b"\n", ballot("bob", "a")], loops.zeros(PARTITIONS)
-    [page] = in_pages((b"row", digest(line), line, OPENED_MS) for line in lines)
-    assert UsualVotes(poll_with(1)).take(page, [bytearray() for _ in range(PARTITIONS)], counts) == sum(counts) == 0
-    assert page.values() == lines
+    lines = [ballot("ann", "a") + b"\n", ballot("bob", "a")]
+    assert take(1, lines) == (0, lines)

@@ -123,7 +123,7 @@ def test_a_dry_run_erases_no_viewer(viewer: Steps) -> None:
 def test_counts_and_marks_are_written_while_the_events_still_tell_what_they_are(steps: Steps) -> None:
     for name in ("find_events", "without_data", "mark_for_rewrite", "from_hbase", "find_dead_letters"):
         steps.replace(forget_viewer, name, [])
-    for name in ("from_dead_letters", "from_warehouse", "count_rows"):
+    for name in ("from_dead_letters", "from_warehouse", "count_rows", "count_arrivals"):
         steps.replace(forget_viewer, name, 0)
     counts = Mock(subtract=steps.function("subtract"))
     forget.erase(Mock(redis=None), counts, frozenset({"anna"}), Mock(), SILENT.progress)
