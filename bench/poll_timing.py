@@ -109,7 +109,7 @@ class Run(NamedTuple):
 
     @property
     def cpu_ms(self) -> int:
-        return round(1000 * (self.usage.ru_utime + self.usage.ru_stime))
+        return round(1000 * float(self.usage.ru_utime + self.usage.ru_stime))
 
 
 @contextmanager

@@ -97,7 +97,7 @@ def read(hbase: Hbase, keys: Sequence[Key]) -> Iterator[tuple[Key, list[Arrival]
     wanted = {key.row: key for key in keys}
     for row, _, value, _ in hbase.scan(TABLE, keys[0].row, keys[-1].row + b"\0", paging=Paging(MIN_PARTS)):
         if row in wanted:
-            with suppress(isal_zlib.error, msgspec.MsgspecError):
+            with suppress(isal_zlib.error, msgspec.MsgspecError):  # type: ignore[arg-type]  # isal's stub is wrong
                 yield wanted[row], _decode(isal_zlib.decompress(value))
 
 

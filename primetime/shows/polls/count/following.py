@@ -40,6 +40,14 @@ class Follower:
         self._has_table = self._hbase.has_table(arrivals.TABLE)
         self._begin(poll, None)
 
+    def _begin(self, poll: Poll, basis: object) -> None:
+        self._poll: Poll = poll
+        self._basis: object = basis
+        self._scan: Scan = Scan(poll, self._stores.open_polls(poll))
+        self._crcs: dict[SegmentId, bytearray] = {}  # of the records that were read, from the first one on
+        self._newest_ms: int = 0
+        self._since_ms: int = poll.window.opened_ms - SEGMENT_MS
+
     def read(self, poll: Poll, now_ms: int) -> None:
         """Read the pieces that are new. `poll` is the round as the stores have it now."""
         if not (self._has_table and poll.opened_ms):
@@ -67,14 +75,6 @@ class Follower:
             return None
         arrived = self._subtract(shipped, files) if self._crcs else None
         return arrived if self._read_basis(self._poll) == self._basis else None
-
-    def _begin(self, poll: Poll, basis: object) -> None:
-        self._poll = poll
-        self._basis = basis
-        self._scan = Scan(poll, self._stores.open_polls(poll))
-        self._crcs: dict[SegmentId, bytearray] = {}  # of the records that were read, from the first one on
-        self._newest_ms = 0
-        self._since_ms = poll.window.opened_ms - SEGMENT_MS
 
     def _read_basis(self, poll: Poll) -> object:
         """All but the closing that decides how a vote was read."""
