@@ -157,12 +157,10 @@ class Evening:
         assert self.studio.poll("open", "--again", "--drop-votes").code == 0
 
     def close(self):
-        """Without HBase, the command closes and names the latest round that Redis knows."""
+        """Without HBase, the command names the latest round that Redis knows, and closes later ones too."""
         at_ms = instant()
-        done = self.studio.poll("close", "--yes")
-        assert done.code == 0
-        if done.data["round"] == self.round:
-            self.closed_ms = self.closed_ms or at_ms
+        assert self.studio.poll("close", "--yes").code == 0
+        self.closed_ms = self.closed_ms or at_ms
 
     def order_without_redis(self):
         self.server.kill()
