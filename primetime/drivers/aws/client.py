@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import botocore.session
 import requests
@@ -38,9 +38,6 @@ from primetime.drivers.aws.errors import (
 )
 from primetime.drivers.errors import DriverUsageError
 
-if TYPE_CHECKING:
-    from primetime.drivers.aws.connection import AwsConnection, AwsDriver
-
 _CONFIG = Config(
     retries={"mode": "standard", "total_max_attempts": 25},  # so many that a connection's budget ends first
     s3={"addressing_style": "path"},  # as libcloud's methods, so that a proxy need allow only one name
@@ -63,7 +60,7 @@ _creating = threading.Lock()  # so that a model is read once
 class Call:
     """One action with all its attempts and pages."""
 
-    connection: AwsConnection
+    connection: Any  # an AwsConnection, which has libcloud's untyped base
     action: str
     has_token: bool = False
     relayed: Mapping[str, Any] | None = None  # libcloud's request: method, url, headers and body
@@ -90,7 +87,7 @@ class Call:
             return NotAws(Refusal("no answer of AWS", self.response.text[:200], self.name, status))
         if not code or code.isdigit():
             code, message = f"HTTP {status}", self.response.text[:200] or str(self.response.reason)
-        error = self.connection.error_for(Refusal(code, message, self.name, status), self.response)
+        error: AwsError = self.connection.error_for(Refusal(code, message, self.name, status), self.response)
         error.driver = self.connection.driver
         error.headers = {name.lower(): value for name, value in self.response.headers.items()}
         return error
@@ -100,9 +97,9 @@ _current: ContextVar[Call] = ContextVar("call")
 
 
 class Client:
-    """The client behind all connections of a driver. Threads can share it."""
+    """The client behind all connections of an AwsDriver. Threads can share it."""
 
-    def __init__(self, driver: AwsDriver) -> None:
+    def __init__(self, driver: Any) -> None:
         session = botocore.session.Session(_WITHOUT_PROFILES)
         session.register_component("data_loader", regions.loader())
         session.register_component("credential_provider", SimpleNamespace(load_credentials=lambda: driver.credentials))

@@ -298,7 +298,8 @@ class PollControl:
                         try:
                             yield before, poll, order
                         finally:  # also if the answer's reader has exited
-                            if action == "open" or order.is_stated:  # a recount would delay the result
+                            is_result_awaited = action == "close" and poll.opened_ms and not order.is_stated
+                            if not is_result_awaited:  # a recount would delay it
                                 live_count_update.follow_order(target.inventory, stores, poll, now, self.zone)
                             _upgrade_tables(stores)
                         if action == "close" and not order.undo_ms:  # otherwise a count follows, which is exact
