@@ -90,7 +90,8 @@ def converge_under_traffic(cli, new_show, **keys):
     for node, phone in zip(NODES, phones, strict=True):
         with closing(http.client.HTTPConnection(*phone.address, timeout=CLUSTER_S)) as connection:
             assert phone.send(new_show, connection)
-        spool = cli.ssh(node, f"""grep -raoh '"id":"[0-9A-Z]*"' {Collector.spool_path}""")
+        search = f"""grep -raoh '"id":"[0-9A-Z]*"' {Collector.spool_path}"""
+        spool = cli.ssh(node, f"{search} || {search}")  # grep fails if a segment is sealed, and so renamed, meanwhile
         assert phone.acknowledged <= set(re.findall(r"[0-9A-Z]{26}", spool))
     assert cli.json("converge")["changes"] == []
     return phones

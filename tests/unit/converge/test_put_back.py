@@ -261,14 +261,15 @@ def test_a_corrected_file_starts_a_service_that_has_used_up_its_start_limit(host
     assert hosts.read("loaded") == "better"
 
 
-def test_a_reload_leaves_the_copy_of_a_file_with_a_longer_name_alone(hosts):
+def test_a_reload_is_not_blamed_on_a_file_with_a_longer_name(hosts):
     lines = [
         "local = put('new', '/etc/trial/conf.local'); conf = put('broken')",
         "reloads.reload('trial', conf, name='Reload'); reloads.reload('trial.service', local, name='Other')",
     ]
-    assert "after the change of /etc/trial/conf:" in hosts.converge(*lines)["a"]
-    assert hosts.read("etc/trial/conf.local") == "new"
-    assert hosts.changed == ["files.put"]
+    said = hosts.converge(*lines)["a"]
+    assert "after the change of /etc/trial/conf:" in said
+    assert "had not taken the change of /etc/trial/conf.local, so that was put back" in said
+    assert not (hosts.a / "etc/trial/conf.local").exists() and hosts.changed == []
 
 
 @pytest.mark.parametrize(
