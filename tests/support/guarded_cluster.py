@@ -198,6 +198,7 @@ _BEFORE_THE_GUARD = {
     "workflows.app.deploy.declared": lambda _: None,
     "workflows.credentials.certificate._issue_if_due": lambda *_: SimpleNamespace(certificates=["new"]),
     "workflows.credentials.certificate.converge": admit,
+    "workflows.credentials.certificate.earlier": SimpleNamespace(erase_histories=lambda *_: None),
     "maintenance.collector_certificates.collectors": lambda _: [SimpleNamespace(served=None)],
     "maintenance.collector_certificates.install": _install_on_a_collector_without_https,
 }

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
+from primetime.core.errors import PrimetimeError
 from primetime.core.guards import objections
 from primetime.core.guards.objections import Level, Objection
 from primetime.core.guards.refusals import Frozen, ShowOnAir, require_named
@@ -93,7 +95,9 @@ def _require_allowed_with_copies(provider: Provider, options: DownOptions, overr
     try:
         require_allowed(provider, "down", overrides)
     except (ShowOnAir, Frozen) as refusal:
-        later = cluster_data.list_later_objections(provider, "down", options)
+        later: list[Objection] = []
+        with suppress(PrimetimeError):  # the refusal stands, and the next attempt looks again
+            later = cluster_data.list_later_objections(provider, "down", options)
         objections.require_no_refusal([Objection(Level.REFUSE, refusal), *later])
 
 
