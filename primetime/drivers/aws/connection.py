@@ -18,6 +18,7 @@ from libcloud.common.base import BaseDriver, ConnectionUserAndKey
 
 from primetime.core.waiting import stretch
 from primetime.drivers.aws import regions
+from primetime.drivers.aws.configuration import configured_region
 from primetime.drivers.aws.errors import AwsError, Refusal, refused
 from primetime.drivers.aws.parameters import given
 from primetime.drivers.aws.transport import TrustingConnection
@@ -112,7 +113,7 @@ class AwsDriver:
         """Without a key: the environment, a profile or a role. Without a host: the region's endpoint."""
         from primetime.drivers.aws import credentials
 
-        self.region_name = region or regions.configured_region()
+        self.region_name = region or configured_region()
         self.credentials = credentials.given_or_shared(key, secret, token)
         self.calls: list[str] = []
         self._connections = threading.local()

@@ -17,10 +17,9 @@ from contextlib import suppress
 from functools import cache
 from typing import Any
 
-import botocore.session
 from botocore.config import Config
 from botocore.credentials import Credentials, EnvProvider
-from botocore.exceptions import BotoCoreError, ConfigParseError, HTTPClientError, NoCredentialsError
+from botocore.exceptions import BotoCoreError, HTTPClientError, NoCredentialsError
 from botocore.httpsession import URLLib3Session
 
 from primetime.core import tls
@@ -29,6 +28,7 @@ from primetime.core.waiting import stretch
 from primetime.drivers.aws import regions, transport
 from primetime.drivers.aws.errors import NoCredentials
 from primetime.drivers.aws.metadata import Metadata
+from primetime.drivers.aws.profiles import configured_region, new_session, profile_name, read_profiles
 from primetime.drivers.errors import DriverUsageError
 
 SESSION_NAME = "primetime"  # of an assumed role, in CloudTrail
@@ -134,37 +134,18 @@ def find() -> Any:
     token_file, role = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE"), os.environ.get("AWS_ROLE_ARN")
     if token_file and role:  # botocore would prefer the role of a profile
         return Login(f"role {role} (web identity)", _TOKEN_HINT.format(token_file), _without_profiles)
-    if os.environ.get("AWS_PROFILE") or _LOGIN_KEYS & _profiles().get("default", {}).keys():
+    if os.environ.get("AWS_PROFILE") or _LOGIN_KEYS & read_profiles().get("default", {}).keys():
         return _from_profile()
     if variable := next(filter(os.environ.get, _CONTAINER), None):
         return Login("the container", f"check {variable}, and the container's role", _without_profiles)
     return Login("this instance's role", "check the role's trust policy", _without_profiles)
 
 
-def profile_setting(name: str) -> str:
-    """A value of the selected profile; empty if it has none. A service may have no home, and needs no profile."""
-    try:
-        return str(_profiles().get(_profile_name(), {}).get(name, ""))
-    except UsageError:
-        return ""
-
-
-def _profile_name() -> str:
-    return os.environ.get("AWS_PROFILE") or "default"
-
-
-def _profiles() -> dict[str, dict[str, Any]]:
-    try:
-        return dict(_session(None).full_config["profiles"])
-    except ConfigParseError as error:
-        raise UsageError(f"{error.kwargs['path']} cannot be read", hint="correct the file") from error
-
-
 def _from_profile() -> Login:
-    name, profiles = _profile_name(), _profiles()
+    name, profiles = profile_name(), read_profiles()
     profile, origin = profiles.get(name, {}), _origin(profiles, name)
     if not _LOGIN_KEYS & profile.keys():
-        files = map(_session(None).get_config_variable, ("credentials_file", "config_file"))
+        files = map(new_session(None).get_config_variable, ("credentials_file", "config_file"))
         raise UsageError(
             f"profile {name} has no credentials: {' and '.join(map(os.path.expanduser, files))} have no "
             "aws_access_key_id, role_arn, sso_session, login_session or credential_process for it"
@@ -184,7 +165,7 @@ def _from_profile() -> Login:
 
 
 def _of_profile(name: str) -> Any:
-    if found := _resolve(_session(name), without=("container-role", "iam-role")):
+    if found := _resolve(new_session(name), without=("container-role", "iam-role")):
         return found
     raise NoCredentialsError
 
@@ -198,20 +179,13 @@ def _origin(profiles: Mapping[str, Mapping[str, Any]], name: str) -> str:
 
 
 def _without_profiles() -> Any:
-    session = _session(None)
+    session = new_session(None)
     session.full_config["profiles"] = {"default": {}}
     if found := _resolve(session):
         return found
     is_disabled = os.environ.get("AWS_EC2_METADATA_DISABLED", "").lower() == "true"
     reason = "was not tried (AWS_EC2_METADATA_DISABLED is true)" if is_disabled else f"is not at {Metadata().service}"
     raise NoCredentials("No AWS credentials", hint=f"{_SOURCES_HINT} {reason}")
-
-
-def _session(profile: str | None) -> Any:
-    """A session that takes its profile from here. botocore would take an empty AWS_PROFILE for a name."""
-    session = botocore.session.Session({"profile": (None, None, profile, None)})
-    session.register_component("data_loader", regions.loader())
-    return session
 
 
 def _resolve(session: Any, without: tuple[str, ...] = ()) -> Any:
@@ -221,7 +195,7 @@ def _resolve(session: Any, without: tuple[str, ...] = ()) -> Any:
             export = ["aws", "configure", "export-credentials", "--profile", name, "--format", "process"]
             profile.setdefault("credential_process", shlex.join(export))
         profile.setdefault("role_session_name", SESSION_NAME)
-    session.set_config_variable("region", regions.configured_region())
+    session.set_config_variable("region", configured_region())
     session.set_config_variable("ec2_metadata_v1_disabled", True)
     session.set_config_variable("ec2_metadata_service_endpoint", Metadata().service)
     session.set_default_client_config(Config(retries={"mode": "standard", "total_max_attempts": 3}))

@@ -125,10 +125,3 @@ def endpoint_variables(environ: Mapping[str, str] = os.environ) -> dict[str, str
 def default_region(environ: Mapping[str, str] = os.environ) -> str | None:
     """The region from AWS_REGION or else AWS_DEFAULT_REGION."""
     return environ.get("AWS_REGION") or environ.get("AWS_DEFAULT_REGION") or None
-
-
-def configured_region() -> str:
-    """The region that AWS's command line would use: from the environment, or else the profile; or us-east-1."""
-    from primetime.drivers.aws.credentials import profile_setting  # imported late: slow
-
-    return default_region() or profile_setting("region") or "us-east-1"

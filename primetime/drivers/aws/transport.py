@@ -20,7 +20,7 @@ class TrustingConnection(LibcloudConnection):
     """Adds the site's certificate authorities to libcloud's."""
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
-        from primetime.drivers.aws.credentials import profile_setting  # imported late: slow
+        from primetime.drivers.aws.profiles import profile_setting  # imported late: slow
 
         cast(Any, super()).__init__(*args, **kwargs)
         untyped: Any = self

@@ -16,7 +16,7 @@ from primetime.core.guards.refusals import require_named
 from primetime.core.messages.progress import SILENT, Reporter
 from primetime.core.paths import home
 from primetime.core.records import identity
-from primetime.drivers.aws.regions import configured_region
+from primetime.drivers.aws.configuration import configured_region
 from primetime.providers.ec2.boot import base_images
 from primetime.providers.ec2.demo import instance, resources
 from primetime.providers.ec2.demo.resources import Demo, Launch

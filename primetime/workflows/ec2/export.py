@@ -9,6 +9,7 @@ from pathlib import Path
 from primetime.core.errors import UsageError
 from primetime.core.filesystem import outputs
 from primetime.drivers.aws import regions
+from primetime.drivers.aws.configuration import configured_region
 from primetime.drivers.aws.errors import NoCredentials
 from primetime.drivers.aws.iam import Account, StsDriver
 from primetime.providers.ec2.cloudformation import notes as stack_notes
@@ -31,7 +32,7 @@ def cloudformation(topology: Topology) -> Exported:
 
 def iam_policy(topology: Topology, account: str | None, *, for_demo: bool, is_divided: bool) -> Exported:
     """The IAM policy for operators or demos. A missing `account` comes from STS, which needs no permission."""
-    region = regions.configured_region() if for_demo else cloud_of(topology).region
+    region = configured_region() if for_demo else cloud_of(topology).region
     try:
         owner = Account(account, regions.partition(region)) if account else StsDriver(region=region).account()
     except NoCredentials as error:
