@@ -51,7 +51,7 @@ def open_logouts() -> closing[sqlite3.Connection]:
 
 
 def current_viewer() -> str:
-    """Empty if nobody is logged in."""
+    """Empty without a login."""
     if "login" not in session:
         return ""
     with open_logouts() as database:
@@ -60,7 +60,7 @@ def current_viewer() -> str:
 
 
 def viewer_of_page() -> str:
-    """A page names its viewer, because another tab may have logged in somebody else."""
+    """A page names its viewer, because another tab may have logged in another viewer."""
     viewer = current_viewer()
     if not viewer or request.args.get("viewer") != viewer:
         abort(401)
@@ -104,7 +104,7 @@ def page() -> str:
 
 @app.get("/login")
 def login_page() -> str:
-    """Has the form even while somebody is logged in, because an invitation may be for another viewer."""
+    """Has the form even during a login, because an invitation may be for another viewer."""
     return render_template("login.html", viewer=current_viewer())
 
 

@@ -148,7 +148,8 @@ def _things_of(claim: Claim, places: Places, arguments: Mapping[str, Any], title
 def list_groups(arguments: Mapping[str, Any]) -> list[str]:
     """The supplementary groups in the arguments of an operation on a user."""
     given = arguments.get("groups") or ()
-    return [group for each in ([given] if isinstance(given, str) else given) for group in str(each).split(",")]
+    lists = [given] if isinstance(given, str) else given
+    return [group for each in lists for group in str(each).split(",")]
 
 
 def _membership(user: str, group: str) -> Thing:

@@ -141,7 +141,7 @@ def _prepare(model: Any, params: dict[str, Any], context: dict[str, Any], **_: A
     call = _current.get()
     context["deadline"] = time.monotonic() + call.connection.budget_s
     context["s3_redirect"] = {"redirected": True}  # the caller decides whether to ask another region
-    if call.relayed:  # botocore has no call for a request that somebody else has written
+    if call.relayed:  # botocore has no call for a request that libcloud has written
         params.update(call.relayed)
         context["has_streaming_input"] = True  # an upload with a digest is not hashed again
     else:

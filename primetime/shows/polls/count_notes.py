@@ -1,4 +1,4 @@
-"""Records how far the count of a closed round has come, so that every desk shows the same, whoever has counted.
+"""Records how far the count of a closed round has come, so that every desk shows the same state.
 
 A note is a record like any other, and the one with the highest number counts. It describes one opening and one closing,
 so a correction of either ends it. No result depends on a note.

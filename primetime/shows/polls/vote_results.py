@@ -82,7 +82,7 @@ def read_results(client: redis.Redis, polls: Sequence[Poll]) -> dict[tuple[str, 
     for poll in polls:
         key = poll.show, poll.name
         result = Result(poll.name, _voted(verified[key].votes), _voted(unverified[key].votes), gap=verified[key].gap)
-        if poll.result:  # nobody repairs its live counts
+        if poll.result:  # its live counts are no longer repaired
             result = replace(result, votes=_voted(poll.result.tally.votes), basis="final", gap="")
         if result.choices or result.gap:
             found[key] = result

@@ -110,7 +110,7 @@ def queue_order(transaction: Any, poll: Poll, kind: str, mark: Mark) -> None:
 
 
 def begin(client: redis.Redis, poll: Poll, now_ms: int) -> None:
-    """Free a new poll that nobody opens from the gaps of the past, as an opening would."""
+    """Free a new poll without an opening from the gaps of the past, as an opening would."""
     queue_order(client, poll, OPENED, Mark(now_ms, poll.spec))
 
 
