@@ -295,7 +295,7 @@ def test_a_procfile_s_words_and_declared_variables_arrive_as_written(folder, lan
 def test_a_deploy_names_a_moved_submodule_before_its_guards_advise_a_pull(folder, monkeypatch):
     write(folder, {"vendor/version": "moved"})
     monkeypatch.setattr(source.git_checkout, "list_moved_submodules", lambda _: ["vendor"])
-    monkeypatch.setattr(releases.deploy, "declared", lambda _: SimpleNamespace(source=folder))
     monkeypatch.setattr(releases, "changing", lambda *_: pytest.fail("the guards have come first"))
+    topology = SimpleNamespace(app=SimpleNamespace(source=folder))
     with pytest.raises(UsageError, match="git submodule update --init --recursive"):
-        releases.deploy_release(None, None, None, None)
+        releases.deploy_release(topology, None, None, None)
