@@ -123,3 +123,10 @@ def test_another_client_does_not_look_up_regions_again(hbase: ReadingHbase) -> N
     with closing(hbase.another()) as other:
         assert list(hbase.scan("events", b"", b"")) == list(other.scan("events", b"", b"")) == CELLS
         assert (hbase._gateway.connections, other._gateway.connections) == (1, 0)
+
+
+def test_closing_another_client_keeps_the_regions_that_it_has_looked_up(hbase: ReadingHbase) -> None:
+    with closing(hbase.another()) as other:
+        list(other.scan("events", b"", b""))
+    assert list(hbase.scan("events", b"", b"")) == CELLS
+    assert hbase._gateway.connections == 0

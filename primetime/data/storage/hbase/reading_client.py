@@ -99,7 +99,7 @@ class ReadingHbase(Hbase):
 
     def close(self) -> None:
         self._close_count += 1
-        self._servers.reset()
+        self._servers.close()
         super().close()
 
     def _pages(

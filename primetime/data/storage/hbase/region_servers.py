@@ -74,6 +74,10 @@ class RegionServers:
     def reset(self) -> None:
         """Close all connections and clear the cache of regions, which may have moved."""
         self._regions.clear()
+        self.close()
+
+    def close(self) -> None:
+        """Close all connections. The cache stays, because other clients share it."""
         for connection in list(self._connections.values()):
             connection.close()
         self._connections.clear()

@@ -67,6 +67,7 @@ IsOpen = Callable[[str, object, int], bool]  # whether a vote for this poll and 
 _Cell = tuple[bytes, _Event, bytes, int]  # the event as stored and as decoded, its digest, received_ms
 _Columns = tuple[Sequence[Any], ...]  # those four, of many cells
 _Page = tuple[str, int, KeyValues]  # show, salt, cells
+_ReadSalt = Callable[[Hbase, int], Iterator[_Page]]
 
 NO_USER = "\0"  # begins the voter of a vote without a user
 
@@ -220,18 +221,30 @@ class Scan:
                 for page in client.versions("events", *rows_of_show(salt, show), *period, hint):
                     yield show, salt, page
 
-        if not self._sample:
+        if self._sample:
+            yield from self._read_sample(hbase, read, self._sample)
+        else:
             yield from read_slices(hbase, read)
-            return
-        events, until_s = 0, time.monotonic() + self._sample.seconds
-        done, wanted = 0, 1  # the first salt shows how many are needed
-        while done < wanted:
-            for page in read_slices(hbase, read, ORDER[done:wanted], SMALL_SCANS):
-                events += len(page[2])
-                yield page
-            done, self.share = wanted, wanted / SALTS
-            if time.monotonic() < until_s:
-                wanted = min(SALTS, done + SMALL_SCANS, math.ceil(done * self._sample.events / (events or 1)))
+
+    def _read_sample(self, hbase: Hbase, read: _ReadSalt, sample: Sample) -> Iterator[_Page]:
+        """The first salt shows how many are needed."""
+        until_s = time.monotonic() + sample.seconds
+        begun = [ORDER[0]]
+        events = 0
+
+        def read_unless_enough(client: Hbase, salt: int) -> Iterator[_Page]:
+            if events < sample.events and time.monotonic() < until_s:
+                begun.append(salt)
+                yield from read(client, salt)
+
+        for page in read(hbase, ORDER[0]):
+            events += len(page[2])
+            yield page
+        wanted = math.ceil(sample.events / events) if events else SALTS
+        for page in read_slices(hbase, read_unless_enough, ORDER[1:wanted], SMALL_SCANS):
+            events += len(page[2])
+            yield page
+        self.share = len(begun) / SALTS
 
     def _add_page(self, show: str, salt: int, page: KeyValues) -> None:
         if show == self._poll.show:
