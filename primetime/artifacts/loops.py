@@ -41,7 +41,9 @@ def ensure(architecture: str = AMD64) -> Path:
                 text=True,
             )
             if done.returncode:
-                raise PrimetimeError(f"{loops.SOURCE} could not be compiled. The compiler's output:\n{done.stderr}")
+                raise PrimetimeError(
+                    f"the C files in {loops.SOURCE.parent} could not be compiled. The compiler's output:\n{done.stderr}"
+                )
         return scratch / "loops.so"
 
     return build_once(loops.cache_path(machine), build)

@@ -93,6 +93,8 @@ class Issuer:
             chain = acme.poll_and_finalize(order, datetime.now() + timedelta(seconds=TIMEOUT_S)).fullchain_pem
         except errors.ValidationError as error:
             raise PrimetimeError(f"{self.directory} refused the certificate: {_why(error.failed_authzrs)}") from error
+        except errors.TimeoutError as error:
+            raise PrimetimeError(f"{self.directory} did not sign the certificate within {TIMEOUT_S} s") from error
         except (errors.Error, messages.Error) as error:
             raise PrimetimeError(f"{self.directory} refused the certificate: {error}") from error
         except requests.RequestException as error:

@@ -12,7 +12,7 @@ from primetime.core.terminal.console import Console, table
 from primetime.data.backup import backup_set, manifest
 from primetime.data.backup.pruning import KEEP, KEEP_DAYS
 from primetime.topology import load
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup, backup_key
 
 LOCKED = "needs the new key"
 LOCKED_HINT = "the key was replaced, and this machine lacks the new one: copy the key file from the one that has it"
@@ -62,7 +62,7 @@ def _add_options_of_taking(parser: argparse.ArgumentParser) -> list[argparse.Act
 def run(arguments: argparse.Namespace, console: Console) -> int:
     topology = load(arguments.topology)
     if arguments.what == "key" and arguments.new:
-        console.result({"file": str(backup.replace_key(topology, console))})
+        console.result({"file": str(backup_key.replace_key(topology, console))})
         return 0
     address, region = place_of(topology, arguments, "--to")
     if arguments.what == "list":
@@ -82,7 +82,7 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         console.result({"retired": address})
         return 0
     if arguments.what == "key":
-        file, backups = backup.set_key(topology, address, region, console)
+        file, backups = backup_key.set_key(topology, address, region, console)
         console.result({"file": str(file), "backups": backups})
         return 0
     began = time.monotonic()

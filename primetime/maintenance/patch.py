@@ -52,14 +52,14 @@ def due(topology: Topology, work: Mapping[str, Pending]) -> list[NodeSpec]:
     return [node for node in topology.nodes if node.name in work and (work[node.name] or node.name in stopped)]
 
 
-def skipped(topology: Topology) -> dict[str, Window]:
+def in_maintenance(topology: Topology) -> dict[str, Window]:
     """The hosts that an operator has put into maintenance."""
     return {name: window for name, window in maintenance.windows(topology).items() if not window.is_patch}
 
 
 def require_possible(inventory: Inventory, work: Mapping[str, Pending]) -> None:
     """Raise NotAsDeclared if one of the hosts must not be patched."""
-    away = {name: str(window) for name, window in skipped(inventory.topology).items()}
+    away = {name: str(window) for name, window in in_maintenance(inventory.topology).items()}
     for node in due(inventory.topology, work):
         updates.require_same_majors(inventory, node, work[node.name])
         maintain.require_spare(inventory, node, away)
@@ -150,7 +150,7 @@ def _upgrade(inventory: Inventory, node: NodeSpec, work: Pending, scope: Scope, 
 def _require_health(inventory: Inventory, ignored: Collection[str], progress: Progress) -> None:
     """Wait until the cluster is healthy, apart from `ignored` hosts and those in maintenance."""
     topology = inventory.topology
-    away = {*ignored, *skipped(topology)}
+    away = {*ignored, *in_maintenance(topology)}
     nodes = [node for node in topology.nodes if node.name not in away]
     away_nodes = [node for node in topology.nodes if node.name in away]
     away_groups = {group for node in away_nodes for group in node.groups}

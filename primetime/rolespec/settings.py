@@ -8,13 +8,10 @@ role's setting.
 from __future__ import annotations
 
 import importlib
-import json
 import re
 import traceback
-import types
-import typing
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import MISSING, Field, dataclass, fields
+from dataclasses import dataclass, fields
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -22,12 +19,11 @@ from typing import Any, TypeVar
 from primetime.core.errors import Problem, UsageError, prefixed
 from primetime.core.messages.missing_names import hint_for_missing_name
 from primetime.core.messages.suggestions import key_suggestion, suggestion
-from primetime.core.parsing.quantities import kind
 from primetime.core.paths import REPO, role_files, search_path
-from primetime.core.terminal.visible import is_line_of_text
 from primetime.rolespec import broken_files, local_packages, project_packages, project_variables, role_folders
-from primetime.rolespec.built_in import BUILT_IN, is_built_in
+from primetime.rolespec.built_in import BUILT_IN
 from primetime.rolespec.role_settings import RoleSettings
+from primetime.rolespec.setting_values import check_value
 
 __all__ = ["from_data", "known", "settings_classes"]
 
@@ -59,9 +55,10 @@ def settings_classes() -> Mapping[str, type[RoleSettings]]:
 
 @cache
 def _load_classes(folders: tuple[Path, ...], _is_tolerant: bool) -> Mapping[str, type[RoleSettings]]:
-    if folders[1:]:
+    built_in, *projects = folders
+    if projects:
         with broken_files.skipping("that role"):
-            _require_own_names(folders)
+            _require_own_names(built_in, projects[-1])
             role_folders.require_sizes()
     classes: dict[str, type[RoleSettings]] = {}
     of_project: dict[str, Path] = {}  # group → file
@@ -72,7 +69,7 @@ def _load_classes(folders: tuple[Path, ...], _is_tolerant: bool) -> Mapping[str,
         classes |= declared or {}
         if declared is None:
             undeclared.append(role)
-        elif folders[0] not in file.parents:
+        elif built_in not in file.parents:
             of_project |= dict.fromkeys(declared, file)
     for role in undeclared:
         classes.setdefault(role, type(role.capitalize(), (Undeclared,), {"group": role}))
@@ -83,9 +80,9 @@ def _load_classes(folders: tuple[Path, ...], _is_tolerant: bool) -> Mapping[str,
     return classes
 
 
-def _require_own_names(folders: tuple[Path, ...]) -> None:
-    for own_file in (folders[-1] / "roles").glob("*/settings.py"):
-        if (folders[0] / "roles" / own_file.parent.name).is_dir():
+def _require_own_names(built_in: Path, project: Path) -> None:
+    for own_file in (project / "roles").glob("*/settings.py"):
+        if (built_in / "roles" / own_file.parent.name).is_dir():
             raise UsageError(
                 f"{own_file.parent}: there is a built-in role {own_file.parent.name}", hint="choose another name"
             )
@@ -111,7 +108,7 @@ def _import_classes(role: str, file: Path) -> dict[str, type[RoleSettings]] | No
 
 def _line_of(error: Exception, file: Path) -> str:
     """As in ":12"; empty if no line of the file has caused the error."""
-    if isinstance(error, SyntaxError):
+    if isinstance(error, SyntaxError) and error.filename == str(file):
         return f":{error.lineno}"
     lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(file)]
     return f":{lines[-1]}" if lines else ""
@@ -170,7 +167,7 @@ def from_data(cls: type[S], data: Mapping[str, Any] | Any) -> S:
         if value is None and "follows" in field.metadata:
             value = get(field.metadata["follows"])
         if value is not None:
-            given[field.name] = _checked(cls, field, value)
+            given[field.name] = check_value(cls, field, value)
     return cls(**given)
 
 
@@ -205,7 +202,7 @@ def problems(data: Mapping[str, Any], where: str, classes: Iterable[type[RoleSet
             mistakes.append(Problem(f"{where}: {key}: {cls.__name__} has no such setting ({hint})"))
             continue
         try:
-            _checked(cls, names[name], value)
+            check_value(cls, names[name], value)
         except UsageError as error:
             mistakes.append(prefixed(f"{where}: ", error))
     return mistakes
@@ -232,109 +229,6 @@ def _hint_for_unknown(group: str, name: str, names: Collection[str]) -> str:
         return f"{hint}; write any other property in {properties}"
     templates = f"templates/{group.partition('_')[0]}/"
     return f"{hint}; or replace a file of {templates} in your project" if (REPO / templates).is_dir() else hint
-
-
-@cache
-def _hints(cls: Any) -> dict[str, Any]:
-    """The types of a class's fields, cached because evaluating them is slow."""
-    return typing.get_type_hints(cls)
-
-
-def _checked(cls: type[RoleSettings], field: Field[Any], value: Any) -> Any:
-    wanted = _hints(typing.cast(Any, cls))[field.name]
-    if value is False:  # YAML's value for off and no
-        value = next((word for word in ("off", "no") if word in typing.get_args(wanted)), value)
-    if "least" in field.metadata and not (_fits(wanted, value) and value >= field.metadata["least"]):
-        raise UsageError(f"{cls.group}_{field.name}: {value!r}", hint=f"write {field.metadata['like']}")
-    if "validator" in field.metadata and is_built_in(cls.group):
-        field.metadata["validator"](value, f"{cls.group}_{field.name}")
-    if _fits(wanted, value):
-        if "find_problem" in field.metadata and (problem := field.metadata["find_problem"](value)):
-            raise UsageError(prefixed(f"{cls.group}_{field.name}: ", problem))
-        for item in _texts(value) if value != field.default else ():
-            if "pattern" in field.metadata and not re.fullmatch(field.metadata["pattern"], item):
-                shown = re.sub(r"(?s):(?!//).*@", ":***@", item)  # a URL's password
-                raise UsageError(f"{cls.group}_{field.name}: {shown!r}", hint=f"write {field.metadata['like']}")
-            if not is_line_of_text(item):
-                raise UsageError(
-                    f"{cls.group}_{field.name}: {item!r} contains control characters", hint="write one line of text"
-                )
-        return tuple(value) if typing.get_origin(wanted) is tuple else value
-    if _is_list(wanted) and isinstance(value, list | tuple):
-        raise UsageError(prefixed(f"{cls.group}_{field.name}: ", _wrong_entry(typing.get_args(wanted)[0], value)))
-    raise UsageError(f"{cls.group}_{field.name}: this is {kind(value)}", _hint_for_type(wanted, field, value))
-
-
-def _hint_for_type(wanted: Any, field: Field[Any], value: Any) -> str:
-    if isinstance(value, tuple) and len(value) == 1 and _fits(wanted, value[0]):
-        return "remove the comma at the end of its line"
-    if _is_list(wanted) and _fits(wanted, [value]):
-        return f"write a list, as in {json.dumps([value], ensure_ascii=False)}"
-    has_unit = field.name.endswith(("_kb", "_mb", "_ms", "_s", "_h", "_days"))
-    if wanted is int and has_unit and isinstance(value, str) and re.fullmatch(r"[\d.]+ ?[A-Za-z]+", value):
-        return "write a whole number, in the unit that the name ends with"
-    default = (
-        ""
-        if field.default is MISSING or field.default in (None, "", ())
-        else f", for example {_as_written(field.default)}"
-    )
-    return f"write {_named(wanted)}{default}"
-
-
-def _as_written(value: Any) -> str:
-    """In a form that both YAML and Python read."""
-    return repr(list(value) if isinstance(value, tuple) else value)
-
-
-def _is_list(wanted: Any) -> bool:
-    return typing.get_origin(wanted) in (tuple, list)
-
-
-def _wrong_entry(wanted: Any, entries: Iterable[Any]) -> Problem:
-    number, entry = next(pair for pair in enumerate(entries, 1) if not _fits(wanted, pair[1]))
-    return Problem(f"entry {number} is {kind(entry)}", f"write {_named(wanted)}")
-
-
-def _texts(value: Any) -> list[str]:
-    """The texts in a setting that is text or a list."""
-    items = value if isinstance(value, (list, tuple)) else [value]
-    return [item for item in items if isinstance(item, str)]
-
-
-_NAMES = {int: "a whole number", float: "a number", str: "text", bool: "true or false", dict: "a mapping"}
-
-
-def _named(wanted: Any) -> str:
-    """The name of a type for messages."""
-    origin = typing.get_origin(wanted)
-    args = typing.get_args(wanted)
-    if origin in (typing.Union, types.UnionType):
-        return " or ".join(_named(arg) for arg in args if arg is not type(None))
-    if origin is typing.Literal:
-        return "one of " + ", ".join(str(arg) or '""' for arg in args)
-    if origin in (tuple, list):
-        return f"a list, each {_named(args[0])}"
-    return _NAMES.get(origin or wanted, str(wanted))
-
-
-def _fits(wanted: Any, value: Any) -> bool:
-    origin = typing.get_origin(wanted)
-    args = typing.get_args(wanted)
-    if origin in (typing.Union, types.UnionType):
-        return any(_fits(arg, value) for arg in args)
-    if origin is typing.Literal:
-        return value in args
-    if origin in (tuple, list):
-        return isinstance(value, (list, tuple)) and all(_fits(args[0], item) for item in value)
-    if origin is dict:
-        return isinstance(value, dict)
-    if wanted is float:
-        return isinstance(value, (int, float)) and not isinstance(value, bool)
-    if wanted is int:
-        return isinstance(value, int) and not isinstance(value, bool)
-    if wanted is Any:
-        return True
-    return isinstance(value, wanted)
 
 
 known = settings_classes  # docs/api.md has both names

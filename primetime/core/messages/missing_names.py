@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+from types import ModuleType
 
 from primetime.core.paths import page
 
@@ -16,12 +17,18 @@ def hint_for_missing_name(error: BaseException) -> str:
     if isinstance(error, ImportError):
         owner = error.name or ""
     elif isinstance(error, AttributeError):
-        owner = type(error.obj).__module__
+        owner = _module_of(error.obj)
     elif isinstance(error, TypeError) and (called := _UNKNOWN_ARGUMENT.match(str(error))):
         owner = _find_module(called[1])
-    if not owner.startswith("primetime."):
+    if owner.partition(".")[0] != "primetime":
         return ""
     return f"{page('api.md')} has the names for projects, and {page('upgrade.md')} those that have changed"
+
+
+def _module_of(owner: object) -> str:
+    if isinstance(owner, ModuleType):
+        return owner.__name__
+    return (owner if isinstance(owner, type) else type(owner)).__module__
 
 
 def _find_module(name: str) -> str:

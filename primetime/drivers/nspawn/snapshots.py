@@ -127,8 +127,9 @@ def forget(network: Network, node: str) -> None:
 
 def finish_interrupted(network: Network, record: NodeRecord) -> None:
     """Complete an interrupted operation: move the newest layer to its place, and create the node's upper folder."""
-    upper, work = network.uppers(record)[0], network.node(record.name) / "work"
-    newest = network.uppers(record)[1:2]
+    upper, *layers_newest_first = network.uppers(record)
+    newest = layers_newest_first[:1]
+    work = network.node(record.name) / "work"
     for layer in newest:
         if not layer.exists() and upper.exists():
             layer.parent.mkdir(exist_ok=True)

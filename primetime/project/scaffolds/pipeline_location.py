@@ -50,7 +50,7 @@ def locate(system: str) -> Location:
 
 def _runs_steps_of(folder: str, file: str) -> bool:
     path = project() / file
-    script = re.compile(rf"(?<![\w/.-]){re.escape(folder)}ci/run\b")
+    script = re.compile(rf"(?<![\w/.-]){re.escape(folder)}ci/run(?![\w/.-])")
     return path.is_file() and bool(script.search(path.read_text(errors="replace")))
 
 

@@ -36,10 +36,11 @@ class Coverage:
 
     def note_reading(self, total: int) -> None:
         """Note the number of events that the collectors have accepted."""
-        has_grown = self._total is not None and total > self._total
+        with self._lock:
+            has_grown = self._total is not None and total > self._total
+            self._total = total
         if has_grown and not self._was_rehearsing:
             self.note_event()
-        self._total = total
         self._was_rehearsing = self._is_rehearsing
 
     def note_event(self) -> None:

@@ -1,14 +1,11 @@
-"""Takes, lists and checks backups, and keeps their key. A place is a folder or s3://BUCKET, with its region."""
+"""Takes, lists and checks backups. A place is a folder or s3://BUCKET, with its region."""
 
 from __future__ import annotations
 
-import os
-import sys
 import time
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from uuid import uuid4
 
 from primetime.core import notices
@@ -31,25 +28,24 @@ from primetime.data.backup import (
 )
 from primetime.data.backup import history as history_copy
 from primetime.data.backup.completeness import has_every_show
-from primetime.data.backup.pruning import KEEP, KEEP_DAYS, Retention
+from primetime.data.backup.pruning import Retention
 from primetime.data.backup.selection import Sample
 from primetime.data.backup.taking import Options
-from primetime.data.backup.vault import Vault, is_key
+from primetime.data.backup.vault import Vault
 from primetime.data.storage.tables import erasures
-from primetime.inventory import backup_keys, backup_places, protection
+from primetime.inventory import backup_places, protection
 from primetime.inventory.clients.answering import answering
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.clients.warehouse import warehouse_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.inventory.records import guard_record, history
-from primetime.inventory.records.contents import FILE
-from primetime.inventory.records.record_review import Review
+from primetime.inventory.records import history
 from primetime.jobs.marker import beside_data
 from primetime.shows.erasure import erasure_records
 from primetime.topology import Topology, job_hosts, unshipped
-from primetime.topology.secrets import earlier, outside
-from primetime.topology.secrets.keys import new as new_key
+from primetime.topology.secrets import outside
+from primetime.workflows.data.backup_key import writable_vault
+from primetime.workflows.data.backup_retention import find_retention
 from primetime.workflows.guards.changing import changing
 
 METRIC_FILE = "/etc/primetime/base/exporter/backup.prom"  # read by the monitoring host's exporter
@@ -85,17 +81,15 @@ def back_up(
     with changing(topology, "backup"), reporter.stage("backup"), closing(hbase_of(inventory)) as hbase:
         erasure_records.create_table(inventory)
         known_places.check(hbase, place, topology.name, address, on_empty)
-        vault = _writable_vault(topology, address, region, reporter)
+        vault = writable_vault(topology, address, region, reporter)
         with known_places.recording(hbase, place, topology.name, address, region), writing_to(place):
-            retention = _retention(topology, address, keep, keep_days)
+            retention = find_retention(topology, address, keep, keep_days)
             result = _take(
                 inventory, vault, retention, full, accept_loss, reporter.progress, new=new, owner=uuid4().hex
             )
-        if address in backup_places.scheduled_place(topology) and keep is None and keep_days is None:
-            others, open_other = (
-                backup_places.earlier_locations(topology),
-                partial(backup_places.open_location, topology),
-            )
+        if address.rstrip("/") in backup_places.scheduled_place(topology) and keep is None and keep_days is None:
+            others = backup_places.earlier_locations(topology)
+            open_other = partial(backup_places.open_location, topology)
             result.taken.warnings += earlier_places.prune_all(hbase, vault, result.taken.backup, others, open_other)
         for warning in history_copy.add(vault, topology.name, lambda known: history.read(topology, known=known)):
             reporter.print(f"warning: {warning}")
@@ -178,59 +172,8 @@ def _find_damage(topology: Topology, vault: Vault, progress: Progress) -> dict[s
 
 @beside_data()
 def _read_files(inventory: Inventory, vault: Vault, progress: Progress) -> dict[str, list[str]]:
+    """Runs on a host of the cluster, so that a bucket's files do not pass this machine."""
     return backup_set.check(vault, inventory.topology.name, progress)
-
-
-def set_key(topology: Topology, address: str, region: str = "", reporter: Reporter = SILENT) -> tuple[Path, int]:
-    """Keep the place's keys on this machine, and as the secret of scheduled backups. Returns (their file, backups)."""
-    vault = _writable_vault(topology, address, region, reporter)
-    local = backup_keys.local_key(topology)
-    own = backup_keys.read_own(topology)
-    shared = backup_keys.read_shared(topology)
-    if own and own[0] not in shared:  # it becomes the cluster's key, so it must fit without the cluster's
-        backup_keys.require_valid(topology, own[0])
-        alone = key_chain.open_vault(vault.place, topology.name, own)
-        backup_set.require_key(alone, topology.name)
-        key_chain.require_newest(alone, topology.name)
-    keys = list(filter(is_key, backup_keys.merge(own, [*shared, *(key for key in vault.keys if key not in own)])))
-    if keys[0] not in local.from_variable():  # a key from the environment stays there
-        backup_keys.save(topology, keys)
-    reporter.print(f"the key is in {local.file if local.file.exists() else local.variable}: keep a copy elsewhere")
-    if backup_places.scheduled_place(topology):
-        if keys[:1] != shared[:1] or set(keys) - set(shared):
-            with changing(topology, "backup key"):
-                _share(topology, keys)
-        reporter.print(f"scheduled backups get it with the next {topology.command('converge')}")
-    return local.file, len(manifest.names(vault, topology.name))
-
-
-def replace_key(topology: Topology, reporter: Reporter = SILENT) -> Path:
-    """Create the key for all further backups, and keep the earlier ones. Returns their file."""
-    local = backup_keys.local_key(topology)
-    is_scheduled = bool(backup_places.scheduled_place(topology))
-    with changing(topology, "backup key"):
-        if not (old := backup_keys.merge(backup_keys.read_own(topology), backup_keys.read_shared(topology))):
-            first = topology.command("backup", "key", *(() if is_scheduled else ("--to", "PLACE")))
-            hint = f"copy it to {local.file}, or create the first one with {first}"
-            raise UsageError(f"{topology.name} has no backup key to replace", hint)
-        keys = [new_key(), *old]
-        if is_scheduled:
-            backup_keys.save(topology, keys)
-            _share(topology, keys)
-        else:
-            local.write(keys)
-    reporter.print(f"{local.file} has the new key and {plural(len(old), 'earlier one')}: keep a copy elsewhere")
-    if os.environ.get(local.variable):
-        reporter.print(f"{local.variable} has a replaced key: set it to the content of that file")
-    if is_scheduled:
-        reporter.print(f"scheduled backups get it with the next {topology.command('converge')}")
-    return local.file
-
-
-def _share(topology: Topology, keys: list[str]) -> None:
-    earlier.add(topology, backup_keys.SECRET, keys[1:])
-    if backup_keys.read_shared(topology)[:1] != keys[:1]:  # its date tells when the key is due
-        earlier.replace(topology, {backup_keys.SECRET: keys[0]})
 
 
 def retire(topology: Topology, address: str) -> None:
@@ -251,56 +194,7 @@ def export_drill(inventory: Inventory, tested_s: int) -> None:
     if backup_places.scheduled_place(inventory.topology):  # the scheduled job exports it
         script = f"rm -f {METRIC_FILE}"
     else:
-        script = f"echo '{drills.METRIC} {tested_s}' >{METRIC_FILE}.new; mv {METRIC_FILE}.new {METRIC_FILE}"
+        script = f"echo '{drills.METRIC} {tested_s}' >{METRIC_FILE}.new && mv {METRIC_FILE}.new {METRIC_FILE}"
     for node in inventory.topology.in_group("monitoring"):
         with suppress(PrimetimeError):  # the next backup passes it again
             inventory.host(node.name).run(script)
-
-
-def _retention(topology: Topology, address: str, keep: int | None, keep_days: int | None) -> Retention:
-    """The longer retention of the file and of the cluster's record. Without a readable record, nothing expires."""
-    try:
-        versions = (topology, guard_record.as_applied(topology))
-    except PrimetimeError as error:
-        notices.send(f"warning: no backup is deleted, because {error}")
-        return Retention(sys.maxsize, 0)
-    is_declared = not keep and address.rstrip("/") in backup_places.scheduled_place(topology)
-    if is_declared and (file := _find_outdated_settings(topology)):
-        notices.send(f"warning: no backup is deleted, because this checkout lacks a change of {file}: run git pull")
-        return Retention(sys.maxsize, 0)
-    declared, applied = (_declared_retention(version, address.rstrip("/"), keep, keep_days) for version in versions)
-    return Retention(max(declared.count, applied.count), max(declared.days, applied.days))
-
-
-def _find_outdated_settings(topology: Topology) -> str:
-    """A file whose applied version may have a longer retention. The guard record has only the topology's own."""
-    lacking = Review(topology, guard_record.read(topology)).lacking if topology.file else {}
-    groups = [name for node in topology.in_group("backup") for name in (topology.group_of(node), node.name)]
-    files = (f"group_data/{group}.py" for group in ("all", "base", "backup", *groups))
-    return next((file for file in files if FILE + file in lacking), "")
-
-
-def _declared_retention(topology: Topology, address: str, keep: int | None, keep_days: int | None) -> Retention:
-    """The options, or else what the topology declares for this place, or else the defaults."""
-    declared = topology.settings if address in backup_places.scheduled_place(topology) else {}
-    days = 0 if keep else declared.get("backup_keep_days", KEEP_DAYS)
-    return Retention(
-        keep or declared.get("backup_keep", KEEP),
-        days if keep_days is None else keep_days,
-    )
-
-
-def _writable_vault(topology: Topology, address: str, region: str, reporter: Reporter) -> Vault:
-    """The place with a key that fits it. A key is created only if the place has nothing of the topology."""
-    where = backup_places.open_place(topology, address, region)
-    if not (backup_keys.read_own(topology) or backup_keys.read_shared(topology)):
-        if any(any(where.names(f"{folder}/{topology.name}/")) for folder in ("backups", "erasures")):
-            raise backup_keys.missing_key(topology)
-        key = backup_keys.local_key(topology)
-        key.make()
-        reporter.print(
-            f"created the encryption key {key.file}: copy it to a safe place, backups cannot be read without it"
-        )
-    vault = backup_places.unlock(topology, address, where)
-    backup_set.require_key(vault, topology.name)
-    return vault

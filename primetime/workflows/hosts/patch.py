@@ -79,7 +79,7 @@ def preview(
 def _patchable_hosts(inventory: Inventory, names: list[str], reporter: Reporter) -> tuple[list[NodeSpec], list[str]]:
     """The selected hosts that can be patched, and the names of the others."""
     topology = inventory.topology
-    in_maintenance = {name: window for name, window in patch.skipped(topology).items() if name in names}
+    in_maintenance = {name: window for name, window in patch.in_maintenance(topology).items() if name in names}
     maintenance.announce(in_maintenance)
     members = [name for name in names if name in inventory.members]
     if members:
@@ -94,7 +94,7 @@ def _patchable_hosts(inventory: Inventory, names: list[str], reporter: Reporter)
 
 def _require_all_answer(inventory: Inventory) -> None:
     """Raise HostsDown for hosts that are down and not in maintenance: a patch takes one more out of service."""
-    in_maintenance = patch.skipped(inventory.topology)
+    in_maintenance = patch.in_maintenance(inventory.topology)
     down = inventory.down_among(node for node in inventory.fixed if node.name not in in_maintenance)
     if down:
         raise HostsDown(inventory.topology, down, "nothing was done")

@@ -92,6 +92,9 @@ def test_an_import_from_the_role_s_own_folder_gets_its_correction(project):
     [
         "from primetime.machines.processes.setup import NodeSetup",
         "from primetime.rolespec import NoSuchName",
+        "from primetime import no_such_name",
+        "from primetime import rolespec; rolespec.no_such_name",
+        "from primetime import rolespec; rolespec.Endpoint.no_such_name",
         "from primetime.topology import load; load('demo').is_strict",
         "from primetime import rolespec; rolespec.Endpoint('http', 80, strict_users=())",
     ],

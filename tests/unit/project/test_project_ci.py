@@ -435,7 +435,7 @@ def test_a_project_in_a_subfolder_has_its_pipeline_at_the_top(project, run, syst
 
 def test_a_pipeline_of_other_work_at_the_top_stays(project, capsys):
     for system, name in SYSTEMS.items():
-        project.write(f"../{name}", "other/show/ci/run")
+        project.write(f"../{name}", "other/show/ci/run show/ci/run-tests.sh")
         command("init", "--ci", system)
     output = capsys.readouterr().out
     assert (project.folder / "../.github/workflows/primetime-show.yml").exists()

@@ -13,7 +13,7 @@ from primetime.data.storage.tables import erasures, forgotten
 from primetime.inventory import backup_keys
 from primetime.shows.erasure import erasure_records
 from primetime.topology import Topology, load
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup_key
 from tests.support.backups import KEY, Store, back_up
 
 ERASED = erasures.Erasures(forgotten.ForgottenViewers(b"demo", frozenset([bytes(32)])), {"quiz": 5})
@@ -58,7 +58,7 @@ def test_no_key_is_created_for_existing_backups(
     monkeypatch.delenv(backup_keys.VARIABLE)
     file = backup_keys.local_key(topology).file
     with pytest.raises(PrimetimeError, match=f"copy it to {file}"):
-        backup._writable_vault(topology, str(tmp_path / "backups"), "", Console())
+        backup_key.writable_vault(topology, str(tmp_path / "backups"), "", Console())
     assert not file.exists()
-    backup._writable_vault(topology, str(tmp_path / "new"), "", Console())
+    backup_key.writable_vault(topology, str(tmp_path / "new"), "", Console())
     assert file.exists()

@@ -17,7 +17,7 @@ from primetime.inventory.records import guard_record
 from primetime.providers.local import hosts, ownership
 from primetime.topology import load
 from primetime.workflows.control import cluster_control
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup, backup_retention
 from primetime.workflows.demo import local
 from primetime.workflows.ec2 import demo as on_ec2
 from primetime.workflows.guards import cluster_data
@@ -163,10 +163,10 @@ def test_no_backup_expires_by_a_checkout_that_lacks_a_change_of_its_settings(ste
     steps.replace(guard_record, "read")
     steps.replace(backup_places, "scheduled_place", {"/backups": ""})
     review = Mock(lacking={})
-    steps.monkeypatch.setattr(backup, "Review", lambda *_: review)
-    assert backup._retention(TOPOLOGY, "/backups", None, None).count == backup.KEEP
-    review.lacking = {f"{backup.FILE}group_data/backup.py": ""}
-    assert backup._retention(TOPOLOGY, "/backups", None, None).count == sys.maxsize
+    steps.monkeypatch.setattr(backup_retention, "Review", lambda *_: review)
+    assert backup_retention.find_retention(TOPOLOGY, "/backups", None, None).count == backup_retention.KEEP
+    review.lacking = {f"{backup_retention.FILE}group_data/backup.py": ""}
+    assert backup_retention.find_retention(TOPOLOGY, "/backups", None, None).count == sys.maxsize
 
 
 def test_only_a_known_place_of_backups_is_retired(steps: Steps) -> None:

@@ -37,7 +37,7 @@ from primetime.topology import load, optional_groups
 from primetime.topology.handover import EXPECTED_CLUSTER
 from primetime.topology.shows import series
 from primetime.workflows.control.cluster_control import ClusterControl
-from primetime.workflows.data import backup, delete_shows
+from primetime.workflows.data import backup_retention, delete_shows
 from primetime.workflows.demo import expiry as demo_expiry
 from primetime.workflows.guards.changing import changing, require_allowed
 from primetime.workflows.guards.policy import Overrides
@@ -119,7 +119,7 @@ def test_neither_an_old_checkout_nor_a_second_file_loosens_the_record(cluster):
 def test_an_unreadable_record_is_not_taken_for_none(cluster, text, is_replaced):
     cluster_record.write(cluster.topology, "guards", text)
     assert "guard record" in cluster.run(["down"])
-    assert backup._retention(cluster.topology, "/backups", 1, 0).count > 1e9
+    assert backup_retention.find_retention(cluster.topology, "/backups", 1, 0).count > 1e9
     with nullcontext() if is_replaced else pytest.raises(PrimetimeError, match="a newer primetime"):
         cluster.apply()
     assert (cluster.run(["down"]) == ADMITTED) == is_replaced
@@ -305,8 +305,8 @@ def test_backups_expire_by_the_longer_retention(cluster):
     plain, place = cluster.topology, "s3://bucket/tv"
     cluster.topology = replace(plain, settings={"backup_to": place, "backup_keep": 90, "backup_keep_days": 400})
     cluster.apply()
-    assert backup._retention(plain, f"{place}/", None, None) == Retention(90, 400)
-    assert backup._retention(plain, place, 2, None) == Retention(2, 0)
+    assert backup_retention.find_retention(plain, f"{place}/", None, None) == Retention(90, 400)
+    assert backup_retention.find_retention(plain, place, 2, None) == Retention(2, 0)
 
 
 def test_backups_move_unasked_only_if_the_old_place_stays_listed(cluster):
@@ -330,7 +330,7 @@ def test_a_backup_by_hand_has_the_retention_of_group_data(cluster, tmp_path, mon
     monkeypatch.setenv("PRIMETIME_PROJECT", str(folder.parent))
     (folder.parent / "tv.yml").write_text(cluster.topology.text)
     topology = replace(load(str(folder.parent / "tv.yml")), settings={"backup_to": "s3://bucket/tv"})
-    assert backup._retention(topology, "s3://bucket/tv", None, None).count == 30
+    assert backup_retention.find_retention(topology, "s3://bucket/tv", None, None).count == 30
 
 
 @pytest.mark.parametrize(("recorded", "kept"), [(0, 0), (2, 5), (9, 9)])

@@ -21,7 +21,7 @@ from primetime.providers.processes.provider import ProcessesProvider
 from primetime.shows.polls.actions.poll_target import PollTarget
 from primetime.topology import load
 from primetime.workflows.app.source_guard import guarding_source, require_no_replaced_release
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup_retention
 from primetime.workflows.guards.changing import Terms, changing
 from primetime.workflows.guards.policy import Overrides
 from primetime.workflows.lifecycle.up import up
@@ -274,7 +274,7 @@ def test_a_clone_that_lacks_the_applied_retention_deletes_no_backup(own):
     def kept_backups(clone):
         topology, place = clone.topology, "s3://bucket/tv"
         topology = replace(topology, settings={"backup_to": place, "backup_keep": 20})
-        return backup._retention(topology, place, None, None).count
+        return backup_retention.find_retention(topology, place, None, None).count
 
     colleague = own.clone()
     write(own.folder, "group_data/all.py", "backup_keep = 20")

@@ -14,7 +14,7 @@ from primetime.inventory import backup_places
 from primetime.topology import parse
 from primetime.topology.secrets import topology as secrets
 from primetime.topology.secrets.value import Value
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup, backup_key
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.backups import KEY, SHOWS, Store
 
@@ -54,7 +54,7 @@ def test_commands_use_the_declared_endpoint_and_the_secret(s3, monkeypatch, own_
     if own_key:
         log_in(monkeypatch, own_key)
     topology = declare(KEYS, endpoint=s3.url)
-    file, _ = backup.set_key(topology, PLACE)
+    file, _ = backup_key.set_key(topology, PLACE)
     file.unlink()  # a colleague has only the secrets
     assert backup.list_backups(topology, PLACE) == {}
     assert s3.seen
@@ -63,7 +63,7 @@ def test_commands_use_the_declared_endpoint_and_the_secret(s3, monkeypatch, own_
 @pytest.mark.parametrize(("keys", "cause"), [("", "is not set"), ("revoked:long-ago", "refuses the secret")])
 def test_an_unusable_secret_is_named(s3, keys, cause):
     with pytest.raises(PrimetimeError, match=f"{cause}.* secret set backup_aws_keys"):
-        backup.set_key(declare(keys, endpoint=s3.url), PLACE)
+        backup_key.set_key(declare(keys, endpoint=s3.url), PLACE)
 
 
 @pytest.mark.parametrize(("keys", "warnings"), [("", 0), ("revoked:long-ago", 1)])

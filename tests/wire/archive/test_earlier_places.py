@@ -16,7 +16,7 @@ from primetime.inventory.model import Inventory
 from primetime.shows.erasure import erasure_records
 from primetime.topology import parse
 from primetime.topology.secrets import earlier
-from primetime.workflows.data import backup
+from primetime.workflows.data import backup, backup_key
 from tests.support.aws.bucket_server import HOME, NAME, bucket_server
 from tests.support.backups import KEY, SHOWS, STORE_TOPOLOGY, TOPOLOGY, Store, restored
 
@@ -73,7 +73,7 @@ def team(tmp_path, monkeypatch, no_local_hosts):
         team.declare(OLD, old)
         earlier.replace(team.topology, {"backup_key": KEY})
         team.back_up()
-        backup.replace_key(team.topology)
+        backup_key.replace_key(team.topology)
         backup_keys.local_key(team.topology).file.unlink()  # a colleague has only the secrets
         yield team
 

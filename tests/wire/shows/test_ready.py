@@ -39,7 +39,7 @@ from primetime.topology import load
 from primetime.topology.secrets.keys import new as new_key
 from primetime.workflows.credentials.secrets import set_secret
 from primetime.workflows.data import kept_outside
-from primetime.workflows.data.backup import replace_key
+from primetime.workflows.data.backup_key import replace_key
 from roles.hbase.settings import HbaseThrift
 from roles.monitoring.ready import monitoring_ready
 from roles.monitoring.settings import Monitoring

@@ -8,7 +8,8 @@ from typing import Any, get_type_hints
 
 from primetime.rolespec import RoleSettings
 from primetime.rolespec.dependencies import label
-from primetime.rolespec.settings import _named, settings_classes
+from primetime.rolespec.setting_values import name_type
+from primetime.rolespec.settings import settings_classes
 from tests.support.docs.reference.markup import comments, prose, table
 
 HEAD = ("setting", "default", "meaning")
@@ -50,7 +51,7 @@ def blocks() -> Iterator[str]:
 
 
 def _row(cls: type[RoleSettings], field: Field[Any]) -> tuple[str, ...]:
-    kind = _named(get_type_hints(cls)[field.name]).replace("one of ,", 'one of "",')  # as error messages name it
+    kind = name_type(get_type_hints(cls)[field.name]).replace("one of ,", 'one of "",')  # as error messages name it
     if "like" in field.metadata:
         kind = kind.replace("text", field.metadata["like"].partition(" like ")[0].rstrip(","))
     default = json.dumps(getattr(cls(), field.name), ensure_ascii=False)
