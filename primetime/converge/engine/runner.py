@@ -8,12 +8,9 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import select
-import sys
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -53,7 +50,6 @@ from primetime.inventory.host_releases import observed
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
 from primetime.inventory.records import member_record
-from primetime.rolespec.built_in import BUILT_IN
 from primetime.topology import Topology, handover
 from primetime.topology.secrets import topology as secrets
 
@@ -61,7 +57,6 @@ from primetime.topology.secrets import topology as secrets
 def main() -> None:
     messages = Messages()
     pyinfra_patches.install()
-    _import_roles_until_arguments_come()
     arguments = _arguments()
     program.select_topology(arguments.topology)
     pyinfra.is_cli = True  # makes pyinfra order operations by their line in deploy.py
@@ -278,16 +273,6 @@ def _secrets(topology: Topology) -> list[str]:
     """All values that must be masked."""
     values = (secrets.store(topology).get(name) for name in secrets.declared(topology))
     return [value.text for value in values if value]
-
-
-def _import_roles_until_arguments_come() -> None:
-    """Use the time in which the parent logs in to the hosts. An error comes again when deploy.py imports the role."""
-    for role in BUILT_IN:
-        readable, _, _ = select.select([sys.stdin], [], [], 0)
-        if readable:
-            return
-        with suppress(Exception):
-            import_module(f"roles.{role}.deploy")
 
 
 def _arguments() -> argparse.Namespace:

@@ -161,6 +161,13 @@ def _run_imports(module: ast.Module, file: Path, package: str = "") -> None:
                 exec(compile(ast.Module([node], []), str(file), "exec"), {"__package__": package})
 
 
+def _run_imports_of_roles(module: ast.Module, file: Path) -> None:
+    """primetime's deploy.py imports each role in its `if`, which a converge reaches only with such a host."""
+    for node in module.body:
+        if isinstance(node, ast.If) and ast.unparse(node.test).endswith(" in host.groups"):
+            _run_imports(ast.Module(node.body, []), file)
+
+
 @contextmanager
 def _without_a_host() -> Iterator[None]:
     """Accept a module that uses pyinfra's host or operations at its top level: in a converge, it has them."""
@@ -184,6 +191,8 @@ def _deploy(findings: Findings) -> None:
         module = ast.parse(file.read_bytes() if file.exists() else "", str(file))
         if project() == REPO or role_folders.has_own_deploy():  # the file from `init` would only load pyinfra
             _run_imports(module, file)
+        if project() == REPO:
+            _run_imports_of_roles(module, file)
         known = {*settings_classes(), *map(role, settings_classes()), "all"}
         for node in ast.walk(module):
             match node:

@@ -1,7 +1,7 @@
 """A deploy that calls each built-in role on a host without a topology, and prints their errors as JSON."""
 
+import ast
 import json
-import runpy
 
 from pyinfra import host
 
@@ -9,7 +9,10 @@ from primetime.core.paths import REPO
 
 host.get_fact = lambda fact, *_, **__: fact.default()  # so that no command runs on this machine
 
-names = runpy.run_path(str(REPO / "deploy.py"))
+names = {}
+for node in ast.walk(ast.parse((REPO / "deploy.py").read_text())):
+    if isinstance(node, ast.ImportFrom):
+        exec(ast.unparse(node), names)
 roles = {name: value for name, value in names.items() if hasattr(value, "_inner")}  # those with @deploy
 errors = {}
 for name, role in roles.items():
