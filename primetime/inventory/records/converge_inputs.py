@@ -11,8 +11,6 @@ from pathlib import Path
 from primetime.core.errors import UsageError
 from primetime.core.paths import REPO, project
 from primetime.inventory.records.contents import FILE
-from primetime.inventory.records.project_files import ALWAYS, ProjectFiles
-from primetime.inventory.records.project_files.listing import Listing, is_inside
 from primetime.rolespec import project_packages
 from primetime.rolespec.dependencies import role
 from primetime.topology import Topology
@@ -34,6 +32,10 @@ def is_unlikely(path: str) -> bool:
 
 def list_inputs(topology: Topology, folder: Path, tracked: Collection[str]) -> set[str]:
     """Paths from `folder`. Where the source does not show what is read, each tracked file counts that may be."""
+    # Imported late: every guard loads this module, but few of them compare files.
+    from primetime.inventory.records.project_files import ALWAYS, ProjectFiles
+    from primetime.inventory.records.project_files.listing import Listing, is_inside
+
     likely = {path for path in tracked if not is_unlikely(path)}
     named: set[str] = set()
     with suppress(UsageError, OSError):  # the converge reports an unreadable file, if it needs it

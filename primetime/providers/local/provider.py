@@ -31,7 +31,6 @@ from primetime.providers.base import (
 )
 from primetime.providers.driver_provider import ThisMachineProvider
 from primetime.providers.local import hosts, ownership
-from primetime.providers.plan_warnings import plan_warnings
 from primetime.rolespec.dependencies import role
 from primetime.rolespec.settings import data_dirs
 from primetime.topology import optional_groups
@@ -50,6 +49,7 @@ class LocalProvider(ThisMachineProvider):
 
     def plan(self, options: PlanOptions) -> Plan:
         from primetime.providers.local import changes  # imported late, for a quick start
+        from primetime.providers.plan_warnings import plan_warnings
 
         topology = self.topology
         states = hosts.existing_states(topology)

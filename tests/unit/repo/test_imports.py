@@ -51,6 +51,11 @@ def test_a_poll_on_servers_loads_no_code_that_checks_or_claims_them() -> None:
     assert not {"primetime.providers.doctor", "primetime.providers.servers.claims"} & loaded
 
 
+def test_a_poll_loads_no_code_that_plans_hosts_or_scans_the_project() -> None:
+    loaded = loaded_by("primetime.cli.poll_actions, primetime.cli.history_entry, primetime.providers.local.provider")
+    assert not {"primetime.inventory.records.project_files", "primetime.providers.plan_warnings"} & loaded
+
+
 @pytest.mark.parametrize("module", ["cli.show, primetime.cli.show_capacity", "workflows.guards.cluster_data"])
 def test_a_budget_and_the_guard_of_down_load_no_client_of_aws_or_redis(module: str) -> None:
     assert not {"libcloud", "redis"} & loaded_by(f"primetime.{module}")
