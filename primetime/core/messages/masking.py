@@ -15,7 +15,7 @@ _KEY_LINE = re.compile(r"[A-Za-z0-9+/=]{16,}")
 # A value after such a word. In a sentence, as in "password authentication failed", the next words are no value. Nor is
 # the error that follows a path, such as /etc/passwd.
 _NAMED_VALUE = re.compile(
-    r"(?im)((?<![\w./-])[\w.-]*(?:pass(?:word|wd)?|secret|token|api_?key|private_?key)"
+    r"(?im)((?<![\w./-])[\w.-]*(?:pass(?:word|wd)?|secret|token|(?:api|private|access)_?key)"
     r"""["']?(?: *[:=] *| +(?=["']|\S+$)))\S.*"""
 )
 _concealed: dict[str, str] = {}

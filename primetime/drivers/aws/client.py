@@ -23,7 +23,7 @@ from botocore.config import Config
 from botocore.exceptions import ClientError, HTTPClientError, ParamValidationError
 from botocore.parsers import ResponseParserError
 
-from primetime.core import tls
+from primetime.core import notices, tls
 from primetime.core.errors import Problem
 from primetime.drivers.aws import call_log, regions, transport
 from primetime.drivers.aws.errors import (
@@ -52,6 +52,7 @@ _WITHOUT_PROFILES = {
 }
 _CREATIONS = ("Create", "Run", "Allocate", "Register", "Import", "Copy")
 _CONFLICT_WAIT_S = 2.0
+_SILENT_ATTEMPTS = 2
 _PAGE = re.compile(rb"\s*(<!doctype|<html|[^<{\s])", re.IGNORECASE)  # neither AWS's XML nor its JSON
 _creating = threading.Lock()  # so that a model is read once
 
@@ -169,6 +170,8 @@ def _judge(response: Any, caught_exception: Any, attempts: int, request_dict: An
     call_log.add(call.name, attempts - 1, call.error.code if call.error else "")
     if not call.error or not call.may_retry() or time.monotonic() >= request_dict["context"]["deadline"]:
         return False
+    if isinstance(call.error, Unanswered) and attempts == _SILENT_ATTEMPTS:
+        notices.send(f"waiting for an answer from {call.connection.host}")
     return random.uniform(0, _CONFLICT_WAIT_S) if re.fullmatch(CONFLICTS, call.error.code) else None
 
 

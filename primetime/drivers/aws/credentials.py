@@ -19,11 +19,12 @@ from typing import Any
 
 from botocore.config import Config
 from botocore.credentials import Credentials, EnvProvider
-from botocore.exceptions import BotoCoreError, HTTPClientError, NoCredentialsError
+from botocore.exceptions import BotoCoreError, CredentialRetrievalError, HTTPClientError, NoCredentialsError
 from botocore.httpsession import URLLib3Session
 
 from primetime.core import tls
 from primetime.core.errors import PrimetimeError, UsageError
+from primetime.core.messages.masking import masked_output
 from primetime.core.waiting import stretch
 from primetime.drivers.aws import regions, transport
 from primetime.drivers.aws.errors import NoCredentials
@@ -76,15 +77,18 @@ class Login(_BotocoreCredentials):  # type: ignore[misc]
                 return self._found.get_frozen_credentials()
             except PrimetimeError:
                 raise
+            except CredentialRetrievalError as error:  # it quotes a program's error output
+                raise self._explain(error, masked_output(str(error))) from None
             except Exception as error:  # botocore also lets errors of files, JSON and child processes pass
-                raise self._explain(error) from error
+                raise self._explain(error, str(error)) from error
 
     def _is_due_in_file(self) -> bool:
         is_temporary = self._found.method in _FROM_FILES and self._found.token
         return bool(is_temporary) and time.monotonic() - self._loaded_at > REREAD_S
 
-    def _explain(self, error: Exception) -> PrimetimeError:
-        kind, message = type(error).__name__, " ".join(str(error).split()).rstrip(".")
+    def _explain(self, error: Exception, text: str) -> PrimetimeError:
+        kind = type(error).__name__
+        message = " ".join(text.split()).rstrip(".")
         problem = f"{self._source} gave no credentials: {message}"
         if isinstance(error, EOFError):  # at the prompt
             return UsageError(f"{self._source} needs the code of its mfa_serial", hint="run this command in a terminal")

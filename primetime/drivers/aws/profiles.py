@@ -28,7 +28,9 @@ def read_profiles() -> dict[str, dict[str, Any]]:
     try:
         return dict(new_session(None).full_config["profiles"])
     except ConfigParseError as error:
-        raise UsageError(f"{error.kwargs['path']} cannot be read", hint="correct the file") from error
+        raise UsageError(
+            f"{error.kwargs['path']} cannot be read", hint="correct the file, and save it without a byte order mark"
+        ) from error
 
 
 def new_session(profile: str | None) -> Any:

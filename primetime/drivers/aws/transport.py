@@ -12,6 +12,7 @@ import requests
 from libcloud.http import LibcloudConnection
 
 from primetime.core import tls
+from primetime.core.errors import UsageError
 
 BROKEN = (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError)
 
@@ -37,6 +38,11 @@ def exchange(http: Any, request: Any, stream: bool = False) -> requests.Response
         http.request(request.method, request.url, request.body, headers, stream=stream)
     except BROKEN as error:
         raise HTTPClientError(error=error) from error
+    except requests.exceptions.InvalidHeader:  # its text quotes the secret
+        raise UsageError(
+            "the AWS access key or session token has a line break or begins with a space",
+            hint="write each on one line, in a file with Unix line ends",
+        ) from None
     response: requests.Response = http.getresponse()
     response.encoding = "utf-8"  # requests reads text/xml without a charset as Latin-1
     return response

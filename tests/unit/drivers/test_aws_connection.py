@@ -1,6 +1,7 @@
 """Calls to AWS end with an answer or one clear error: signatures, retries, pages and refusals."""
 
 import time
+import traceback
 from email.utils import formatdate
 from pathlib import Path
 from types import SimpleNamespace
@@ -9,6 +10,8 @@ from typing import Any
 import pytest
 import requests
 
+from bench.ports import free_port
+from primetime.core import notices
 from primetime.core.errors import UsageError
 from primetime.drivers.aws import client, errors
 from primetime.drivers.aws.autoscaling import AutoScalingDriver
@@ -76,6 +79,23 @@ def test_a_storm_of_throttling_ends_at_the_deadline(ec2: Any, wire: Wire, slept:
 def test_a_read_is_repeated_when_the_connection_breaks(ec2: Any, wire: Wire) -> None:
     wire.first = [BROKEN, requests.ReadTimeout("half-open")]
     assert len(ec2.list_nodes()) == 2
+
+
+@pytest.mark.parametrize(("failures", "is_announced"), [(1, False), (3, True)])
+def test_the_wait_for_a_silent_endpoint_is_announced_once(failures, is_announced, ec2, wire):
+    wire.first = [BROKEN] * failures
+    said = []
+    with notices.diverted_to(said.append):
+        ec2.list_nodes()
+    assert said == ["waiting for an answer from ec2.eu-central-1.amazonaws.com"] * is_announced
+
+
+@pytest.mark.parametrize("token", ["hidden\r", "hidden\n", "hid\nden-hidden", " hidden"])
+def test_a_token_that_cannot_be_sent_is_neither_printed_nor_logged(token):
+    driver = Ec2Driver("key", "secret", secure=False, host="127.0.0.1", port=free_port(), token=token)
+    with pytest.raises(UsageError, match="has a line break") as raised:
+        driver.list_nodes()
+    assert "hidden" not in "".join(traceback.format_exception(raised.value))
 
 
 def test_a_call_that_could_create_something_twice_is_not_retried(ec2: Any, wire: Wire) -> None:

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
@@ -207,6 +208,14 @@ def test_a_program_of_the_user_s_gives_credentials(environ: dict[str, str], tmp_
     (tmp_path / "tool").write_text("echo no session >&2; exit 3")
     with pytest.raises(PrimetimeError, match=r"profile tool gave no credentials: .* no session: run its"):
         find_in({**environ, "AWS_PROFILE": "tool"})
+
+
+def test_a_failed_program_s_secret_is_neither_printed_nor_logged(environ, tmp_path):
+    (tmp_path / "tool").write_text("set -x; AWS_SECRET_ACCESS_KEY=$(cat $0.key); exit 3")
+    (tmp_path / "tool.key").write_text("wJalrXUt")
+    with pytest.raises(PrimetimeError, match=r"AWS_SECRET_ACCESS_KEY=\*\*\*") as raised:
+        find_in({**environ, "AWS_PROFILE": "tool"})
+    assert "wJalrXUt" not in "".join(traceback.format_exception(raised.value))
 
 
 @pytest.mark.parametrize(
