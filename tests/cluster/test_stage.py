@@ -159,11 +159,11 @@ def test_the_other_keys_and_a_reset(demo: Demo, url: str) -> None:
 
 
 def test_the_next_live_page_repairs_what_a_killed_one_left_broken(demo: Demo) -> None:
+    begun = demo.json("ledger")["totals"]["stored"]
     home = StateFile(demo.topology.stem)
     control = ClusterControl(live(load(str(demo.topology))))
     control.add(lambda line: None)
     home.add(("remove", "collector-2"))
-    begun = demo.json("ledger")["totals"]["stored"]
     home.add(("empty", "collector-1"))
     control.fill("collector-1")
     director = Director(ClusterControl(live(load(str(demo.topology)))), StateFile(demo.topology.stem), goal=1)

@@ -132,8 +132,12 @@ class Evening:
             assert self.studio.poll("open", *(again if away == "hbase" else ["--keep-votes"])).code == 0
 
     def ask(self):
-        with self.outage():
-            self.check(self.studio.poll("result", "--as-counted").data)
+        with self.outage() as away:
+            done = self.studio.poll("result", "--as-counted")
+        if "final" in done.data:
+            self.check(done.data)
+        else:  # the live counts have a gap, so they cannot stand in
+            assert (away, done.code) == ("hbase", 1) and "the votes cannot be counted" in done.text, done.text
 
     def check(self, result, is_settled=False):
         """Votes after the closing may still be on their way, unless the cluster is settled."""
