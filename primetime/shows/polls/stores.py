@@ -77,10 +77,12 @@ class Stores:
         """A test whether a vote for a poll and a choice at a time belongs to that poll, and so not to `counted`.
 
         It does while that poll is open, and afterwards if it is valid there: viewers with a delayed picture vote late.
-        For a poll without any mark, `runs_beside` decides.
+        Beside a real round, a rehearsal has no late votes. For a poll without any other mark, `runs_beside` decides.
         """
         windows = {}
+        rehearsals = {}
         for poll in parse_polls(self.records).values():
+            rehearsals[poll.name] = [each.window for each in poll.rounds if each.is_rehearsal]
             rounds = [each for each in poll.rounds if counted.is_rehearsal or not each.is_rehearsal]
             if rounds:
                 windows[poll.name] = [each.window for each in rounds]
@@ -91,6 +93,8 @@ class Stores:
                 is_late_vote = 0 < window.opened_ms <= at_ms and choice in window.choices
                 if is_late_vote or window.includes(at_ms):
                     return True
+            if any(window.includes(at_ms) for window in rehearsals.get(name, ())):
+                return True
             return name not in windows and runs_beside(name)
 
         return is_open

@@ -144,3 +144,23 @@ def test_for_an_order_a_series_name_never_means_a_broadcast_that_is_over(afterno
     assert afternoon.poll("open", "--again", "--yes", show="quiz").data["show"] == afternoon.show
     assert nonzero(afternoon.poll("result", show=old).data["votes"]) == {"a": 1}
     assert afternoon.poll("result", show="quiz").data["show"] == afternoon.show
+
+
+def test_a_vote_for_another_poll_s_rehearsal_is_stray_only_after_that_has_ended(afternoon):
+    afternoon.poll("open", "--keep-votes")
+    afternoon.poll("open", "--rehearsal", name="semi")
+    instant()
+    afternoon.send([ballot(user, "b", poll="semi", show=afternoon.show) for user in ("ann", "ben")])
+    instant()
+    afternoon.poll("close", name="semi")
+    instant()
+    afternoon.send([ballot("carl", "b", poll="semi", show=afternoon.show)])
+    afternoon.ship()
+    assert afternoon.poll("result").data["stray"] == 1
+
+
+def test_advice_after_a_rehearsal_names_the_round_that_was_opened(afternoon):
+    afternoon.poll("open", "--rehearsal")
+    instant()
+    opened = afternoon.poll("open", "--round", "1", "--yes")
+    assert opened.data["round"] == 2 and "--round 2 --keep-votes" in opened.text

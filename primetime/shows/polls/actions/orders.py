@@ -191,7 +191,7 @@ class PollControl:
             notices.send(f"warning: poll {poll.name} was opened with another declaration: for today's, run {new_round}")
         if begins_ms := doubts.off_air_until(poll, target.broadcast):
             begins = times.format_time(begins_ms, self.zone)
-            keep = target.command("open", KEEP_VOTES)
+            keep = target.command("open", KEEP_VOTES, poll=poll)
             notices.send(f"warning: votes before {begins} may hold back the result: if they count, run {keep}")
 
     def close(
@@ -324,7 +324,7 @@ class PollControl:
     def _warn_of_left_out(self, stores: Stores, poll: Poll, order: Order, live_votes: int | None) -> None:
         if left_out := questions.find_left_out(stores, poll, order, self._target.broadcast, live_votes):
             since = times.format_time(left_out.since_ms, self.zone)
-            keep = self._target.command("open", "--at", times.utc(left_out.since_ms), KEEP_VOTES)
+            keep = self._target.command("open", "--at", times.utc(left_out.since_ms), KEEP_VOTES, poll=poll)
             notices.send(f"warning: this opening leaves out {left_out.votes} since {since}: to keep them, run {keep}")
 
     def _warn_of_failures(self, stores: Stores, poll: Poll, action: str) -> None:

@@ -103,8 +103,9 @@ class PollTarget:
         real = [poll for poll in latest.rounds if poll.round >= selected.round and not poll.is_rehearsal]
         return real[0] if real else latest.following(self.spec or latest.spec)
 
-    def command(self, action: str, *options: str) -> str:
-        number = ("--round", str(self.round)) if self.round and "--again" not in options else ()
+    def command(self, action: str, *options: str, poll: Poll | None = None) -> str:
+        """`poll` is the round that an order has reached, which may be later than the chosen one."""
+        number = ("--round", str(poll.round if poll else self.round)) if self.round and "--again" not in options else ()
         show = series.argument_for(self.topology, self.show)
         return self.topology.command("poll", action, show, self.name, *number, *options)
 
