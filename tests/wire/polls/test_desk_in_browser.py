@@ -221,6 +221,7 @@ def test_a_closing_at_a_time_has_a_countdown_and_no_option_is_left_for_the_next_
         assert_fits(page, "11-grace")
         page.order("semi", "open")
         page.shows("#current h2", "semi")
+        page.shows("#polls [data-poll=final] .time", "CLOSES IN")
         page.order("semi", "close")
         page.is_in_state("semi", "previewed")
         page.order("final", "cut")
@@ -243,7 +244,9 @@ def test_one_press_begins_a_rehearsal_whose_count_is_no_final_result(studio, pag
         with studio.ending():
             page.press("[data-poll=final] .main[data-action=rehearse]")
         page.shows("#current .banner", "REHEARSAL")
-        page.order("final", "close")
+        page.press("[data-poll=final] [data-action=close]")
+        page.shows("#confirm[open]", "Close this rehearsal")
+        page.press("#confirm-yes")
         page.order("final", "finalize")
         page.is_in_state("final", "rehearsed")
         assert "final result" not in page.text("#current").lower()

@@ -22,15 +22,20 @@ function open(name) {
 
 // Each option begins with its default, so that none is left from another poll.
 export function openConfirmation(poll, action, hasShowBegun) {
-  const isEarly = !hasShowBegun && action === "open"
-  const isOfRehearsal = poll.is_rehearsal && ["result", "finalize"].includes(action)
   fit(byId("confirm-title"), titleOf(poll))
-  text("confirm-text", t(isEarly ? "desk.confirm_open_early" : isOfRehearsal ? "desk.confirm_result_rehearsal" : `desk.confirm_${action}`))
+  text("confirm-text", t(confirmationKey(poll, action, hasShowBegun)))
   text("confirm-yes", t(`desk.${action}`))
   options.reset()
   options.elements.after.disabled = false
   for (const label of options.querySelectorAll("label")) label.hidden = !label.dataset.for.split(" ").includes(action)
   open("confirm")
+}
+
+function confirmationKey(poll, action, hasShowBegun) {
+  if (!hasShowBegun && action === "open") return "desk.confirm_open_early"
+  if (poll.is_rehearsal && action === "close") return "desk.confirm_close_rehearsal"
+  if (poll.is_rehearsal && ["result", "finalize"].includes(action)) return "desk.confirm_result_rehearsal"
+  return `desk.confirm_${action}`
 }
 
 export function chosenOptions(action) {

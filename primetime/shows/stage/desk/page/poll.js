@@ -7,6 +7,7 @@ import { number, t } from "./texts.js"
 const AUTHENTICATION = { true: "authenticated", false: "not_authenticated", null: "authentication_unknown" }
 const RECORDED = ["final", "rehearsed"]
 const FEW = 6 // more choices get two columns, and bars in proportion to the leader's
+const ROOMY = 20 // up to so many choices, a long label may take two lines
 const LATE_S = 10 // as in core/vote_verdicts.py
 const percent = new Intl.NumberFormat(t("language.locale"), { style: "percent", minimumFractionDigits: 1 })
 
@@ -28,12 +29,13 @@ export function drawOnAir(card, poll, context) {
 
 export function drawRow(card, poll, context) {
   const part = prepare(card, poll, () => [
-    element("div", "line", ...parts("heading", "outcome", "actions")),
+    element("div", "line", ...parts("heading", "outcome", "time", "actions")),
     ...parts("notice", "order"),
     more(...parts("counts", "marks", "extras")),
   ])
   drawParts(part, poll, context)
   drawActions(part, poll, context, null)
+  fill(part("time"), [poll.has_timer, poll.closed], () => (poll.has_timer ? time(poll) : []))
 }
 
 const parts = (...names) => names.map((name) => element("div", name))
@@ -155,6 +157,7 @@ function counts({ state, choices, total, outcome }) {
   })
   const list = element("ol", choices.length > FEW ? "many" : "few", ...rows)
   list.style.setProperty("--half", Math.ceil(choices.length / 2))
+  list.classList.toggle("roomy", choices.length <= ROOMY)
   list.classList.toggle("decided", Boolean(outcome))
   return list
 }
