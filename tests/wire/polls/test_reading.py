@@ -203,7 +203,7 @@ def test_the_example_asks_for_a_new_vote_only_if_the_opening_moves_past_the_old_
         wait_for(lambda: "is saved" in text(browser, "status"))
         operator.open(instant() - 600_000, is_stated=True)
         shipper.ship()
-        shipper.publish()
+        shipper.repair()
         wait_for(lambda: "100.0 %" in text(browser, "choices"), "the answer with the new opening")
         assert "is saved" in text(browser, "status")
         operator.open(instant(), is_stated=True)
