@@ -137,7 +137,7 @@ def test_a_final_result_is_equal_and_its_votes_stay_in_the_cluster(cluster):
     here, on_host, killed = results = cluster.results.values()
     answer = common_answer(results, "poll", "opened_ms", "closed_ms", "recorded_ms", "ballots_sha256")
     assert (answer["votes"], answer["invalid"]) == ({"a": VOTERS // 2, "b": VOTERS // 4}, VOTERS // 4)
-    assert max(on_host.received, killed.received) < 50_000 < 100 * VOTERS < here.received
+    assert max(on_host.received, killed.received) < 50_000 < 20 * VOTERS < here.received  # compressed copies
 
 
 def test_a_report_is_equal_and_its_keys_stay_in_the_cluster(cluster):
@@ -170,6 +170,7 @@ def test_show_ready_checks_the_ledger_without_reading_it_here(cluster, monkeypat
 def test_the_votes_so_far_are_equal(cluster):
     run(cluster, THERE, "poll", "open", "quiz-20261114", HERE)
     common_answer([run(cluster, way, "poll", "result", "quiz-20261114", HERE, code=3) for way in (HERE, THERE)])
+    run(cluster, THERE, "poll", "close", "quiz-20261114", HERE)  # a later test restores the tables
 
 
 def test_few_requests_precede_the_answer_of_a_closing_and_of_a_result(cluster, monkeypatch):
