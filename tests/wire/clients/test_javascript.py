@@ -329,6 +329,6 @@ def test_the_example_page_votes(browser: Any, origin: str, server: Server) -> No
     browser.get(f"{origin}/example.html?collector=http://127.0.0.1:{server.settings.port}&show={SHOW}")
     browser.find_element("css selector", "button[value=b]").click()
     state = browser.find_element("id", "state")
-    wait_for(lambda: state.text == "All votes have arrived.", "the vote to arrive")
+    wait_for(lambda: state.text == "Your vote for b: saved.", "the vote to arrive")
     (event,) = server.stored()
     assert json.loads(event)["data"] == {"poll": "q1", "choice": "b"}
