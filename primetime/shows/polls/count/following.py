@@ -116,12 +116,15 @@ class Follower:
         crcs = self._crcs.get(segment, b"")[: file.records * CRC_BYTES]
         return self._records_of(segment) >= file.records and crc32(crcs) == file.crc
 
+    def _find_lacking(self, files: Mapping[SegmentId, SurveyedSegment]) -> dict[SegmentId, SurveyedSegment]:
+        return {segment: file for segment, file in files.items() if not self._has(segment, file)}
+
     def _await_copies(self, files: Mapping[SegmentId, SurveyedSegment], until: float) -> bool:
         """Whether all records of these files were read, for as long as the shippers advance."""
         if any(file.crc is None for file in files.values()):  # a shipper of version 0.12.0 copies nothing
             return False
         advanced_s = time.monotonic()
-        while lacking := {segment: file for segment, file in files.items() if not self._has(segment, file)}:
+        while lacking := self._find_lacking(files):
             since_ms = min(received_ms for file in lacking.values() for received_ms, _ in file.seconds)
             keys = arrivals.list_keys(self._hbase, since_ms - OVERLAP_MS, NEVER_MS)
             if self._take(key for key in keys if key.segment in lacking):
