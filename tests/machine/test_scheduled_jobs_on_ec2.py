@@ -142,7 +142,9 @@ def test_the_store_takes_a_backup_that_the_operator_can_read(cluster: Cluster) -
 def test_every_setting_of_the_jobs_is_applied_to_the_running_hosts(cluster: Cluster) -> None:
     cli, store = cluster.cli, cluster.machine("store-1")
     document = yaml.safe_load(cli.topology.read_text())
-    document["backup"] = {"to": f"s3://{BUCKET}/other", "region": REGION, "every": "12h", "keep": 3, "keep_days": 5}
+    earlier = [{"to": document["backup"]["to"]}]
+    document["backup"] = {"to": f"s3://{BUCKET}/other", "region": REGION, "earlier": earlier}
+    document["backup"] |= {"every": "12h", "keep": 3, "keep_days": 5}
     document["settings"] |= {"collector_renewer_every_s": 7777, "collector_installer_every_s": 777}
     cli.topology.write_text(yaml.safe_dump(document, sort_keys=False))
     cli.run("up", "--yes")

@@ -183,9 +183,13 @@ def test_a_cluster_parks_in_order_says_so_and_wakes_with_the_same_resources(even
 # Runs in the clone of a release, with that release's stand-ins. Prints the policy that it has exported.
 PARK_IN_RELEASE = """
 import json, pathlib, sys, types, pytest
-from primetime.machines.ec2 import config_bundle
 from tests.support.aws.account import OPERATOR, StrictAccount
-from tests.wire.machines import test_ec2_parking as parking
+if sys.argv[4] == "0.11.0":
+    from primetime.machines.ec2 import config_bundle
+    from tests.wire.machines import test_ec2_parking as parking
+else:
+    from primetime.providers.ec2.boot import config_bundle
+    from tests.wire.providers import test_ec2_parking as parking
 
 folder, url, parking.AWAKE = pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3]
 (folder / "tree.tar").write_text("an earlier tree")
@@ -201,7 +205,7 @@ print(json.dumps(account.authority.users[OPERATOR]))
 def test_a_cluster_that_a_release_has_parked_stays_so_and_wakes_with_its_policy(evening, account, moto, release):
     moto.reset()
     done = subprocess.run(
-        [sys.executable, "-c", PARK_IN_RELEASE, account.folder, moto.url, AWAKE],
+        [sys.executable, "-c", PARK_IN_RELEASE, account.folder, moto.url, AWAKE, release],
         cwd=checkout(account.folder / "release", RELEASES[release]),
         env=os.environ | {"PYTHONPATH": "", "AWS_ENDPOINT_URL": moto.url},
         stdout=subprocess.PIPE,

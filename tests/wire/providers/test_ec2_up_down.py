@@ -481,6 +481,6 @@ def test_the_production_topology_can_be_created_and_removed(production: Cli) -> 
     assert production.json("up", "--yes", "--during-show", "--no-wait")["changed"] > 30
     lines = production.run("plan").stdout.splitlines()
     assert lines[-1] == "no changes"
-    assert any(line.startswith("show quiz gets 42 collectors; real viewers need 42") for line in lines)
+    assert any(line.startswith("show quiz needs 42 collectors for 1,000,000 updates") for line in lines)
     down = production.run("down", "--yes", "--purge", "--json")
     assert json.loads(down.stdout.splitlines()[-1])["left"] == []
