@@ -37,7 +37,7 @@ POLLS = {
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
     with process_cluster(tmp_path_factory.mktemp("polls"), provider="processes", polls=POLLS) as cluster:
-        cluster.run("up")
+        cluster.run("demo", "--no-stage")  # any other cluster refuses a fault while a poll gets votes
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PRIMETIME_HOME", str(cluster.home))
             cluster.address = live(load(str(cluster.file))).endpoint("collector", "http")
@@ -125,7 +125,7 @@ def test_a_poll_closes_while_its_collector_and_redis_are_down(cluster, tmp_path)
         wait_for(lambda: '"dee"' in output(), "a new event", CLUSTER_S)
 
     doubtful = cluster.run("poll", "result", *names, "--timeout", "4m", code=3).stdout
-    assert "early votes could change the winner (1 for b)" in doubtful
+    assert "early votes could change the winner (1 for b, 1 against a)" in doubtful
     assert "0 ms later" not in doubtful
     final = cluster.run(
         "poll", "result", *names, "--as-counted", "--timeout", "4m", "--output", tmp_path / "notary"
