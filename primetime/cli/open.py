@@ -1,7 +1,9 @@
 """`open`: forwards a service of the cluster to its caller through ssh, and prints its address."""
 
 import argparse
-from contextlib import closing, suppress
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 
 from primetime.cli import add_topology
@@ -60,19 +62,32 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
         url = url.format(listen)
         page = page.format(listen)
         try:
-            login = ssh.log_in(inventory.located[node.name].ssh_config, node.name)
-            with closing(login), suppress(KeyboardInterrupt):
+            config = inventory.located[node.name].ssh_config
+            login = ssh.log_in(config, node.name)
+            with _keeping_busy(config, node.name) as session, suppress(KeyboardInterrupt):
                 console.print(f"{service} of {node.name}: {page} (until Ctrl-C)")
                 if page != url:
                     console.print(f"its {purpose}: {url}")
                 console.result({"service": service, "node": node.name, "url": url, "page": page})
-                while not login.has_ended:
+                while session.poll() is None:
                     own_port.handle_request()
-                raise ConnectionError(login.problem())
+                raise ConnectionError(login.last_message())
         except ConnectionError as error:
             hint = f"check {inventory.topology.command('status')}"
             raise PrimetimeError(f"ssh to {node.name}: {error}", hint=hint) from None
     return 0
+
+
+@contextmanager
+def _keeping_busy(config: str, node: str) -> Iterator[subprocess.Popen[bytes]]:
+    """A session that lasts until the host is lost. Without one, the login would be idle, and end."""
+    command = ssh.plain_command(config, node, "cat")
+    quiet = subprocess.DEVNULL
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=quiet, stderr=quiet, process_group=0) as session:
+        try:
+            yield session
+        finally:
+            session.kill()
 
 
 def _find_endpoint(inventory: Inventory, wanted: str) -> tuple[str, str, str]:

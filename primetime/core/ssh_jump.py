@@ -1,8 +1,8 @@
 """ssh's ProxyCommand for a jump host: `python ssh_jump.py FOLDER [USER@]HOST[:PORT] ADDRESS:PORT [CONFIG]`.
 
 All connections share one login at the jump host. A command opens dozens at once, and sshd drops logins when more than
-ten are under way (MaxStartups). The login uses the operator's own ssh configuration, keys and known hosts, and ends
-with the command (see ssh/logins.py). Under another program, such as plain pyinfra, it uses FOLDER and ends when idle.
+ten are under way (MaxStartups). The login uses the operator's own ssh configuration, keys and known hosts, has its
+socket in FOLDER, and ends soon after the last connection.
 This file imports only the standard library, because it starts for every connection.
 """
 
@@ -28,7 +28,7 @@ _LOGIN = (
 def main(folder: str, jump: str, target: str, config: str = "") -> int:
     """Become an ssh that connects standard input and output to `target`. Returns 255 if the login fails."""
     destination, _, port = jump.partition(":")
-    os.chdir(os.environ.get("PRIMETIME_LOGINS") or folder)  # a socket's path has at most 104 bytes, so it is relative
+    os.chdir(folder)  # a socket's path has at most 104 bytes, so it is relative
     socket = f"./jump-{hashlib.sha256(f'{jump} {config}'.encode()).hexdigest()[:12]}"
     ssh = ["ssh", *(["-F", config] if config else []), *(["-p", port] if port else []), "-S", socket]
     ssh += ["-oBatchMode=yes", "-oLogLevel=ERROR"]

@@ -26,7 +26,7 @@ _IGNORED = (PrimetimeError, OSError, ValueError)
 def start(given: str, only: str | None = None) -> None:
     """Begin the logins to the hosts of a topology, or to one of them.
 
-    Nothing runs on a host yet, and an unused login ends with the command. Errors are left to the command's own steps.
+    No command's work runs on a host yet. Errors are left to the command's own steps.
     """
     with suppress(*_IGNORED):
         text = _read_topology(path_of(given))

@@ -28,7 +28,6 @@ from primetime.core.connections import Route
 from primetime.core.messages.masking import masked
 from primetime.core.paths import child_environment, project
 from primetime.core.processes.subprocesses import dies_with_parent
-from primetime.core.ssh import logins as ssh_logins
 from primetime.core.waiting import pause, scale_by_load, stretch
 from primetime.inventory.model import Inventory
 from primetime.rolespec.dependencies import label
@@ -122,7 +121,6 @@ def _started(job: Job, scratch: Path) -> Iterator[subprocess.Popen[bytes]]:
     (scratch / EVENTS_FILE).touch()
     command = dies_with_parent([sys.executable, "-P", "-m", "primetime.verify.pytest_session", str(scratch)])
     environment = {name: text for name, text in child_environment().items() if name not in IGNORED_VARIABLES}
-    environment |= ssh_logins.lend()
     with (scratch / "output").open("wb") as output:
         process = subprocess.Popen(
             command, cwd=project(), env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output

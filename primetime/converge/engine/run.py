@@ -183,7 +183,7 @@ def _run(
 
 
 def _log_in(topology: Topology, limit: Sequence[str]) -> None:
-    """Log in to the hosts while the runner imports. It borrows the open logins, and the checks after it use them too.
+    """Log in to the hosts while the runner imports. It uses the open logins, and so do the checks after it.
 
     The runner logs in to the other hosts by itself, and reports their errors.
     """

@@ -14,7 +14,6 @@ from typing import IO, NamedTuple
 
 from primetime.core.paths import REPO, child_environment
 from primetime.core.processes.subprocesses import dies_with_parent
-from primetime.core.ssh import logins
 
 MODULE = "primetime.converge.engine.startup"
 
@@ -32,7 +31,7 @@ _early: list[tuple[Runner, dict[str, str]]] = []  # an unused runner, with its e
 @contextmanager
 def start_runner() -> Iterator[Runner]:
     """Start the process for a converge of a loaded topology. Its imports take a second, in which hosts can boot."""
-    environment = _environment()
+    environment = child_environment()
     with _take_early(environment) or _running(environment) as runner:
         try:
             yield runner
@@ -45,7 +44,7 @@ def starting_early() -> Iterator[None]:
     """Start the process now, for the block's first converge."""
     with ExitStack() as stack:
         with suppress(OSError):  # the converge tries again, and reports it
-            environment = _environment()
+            environment = child_environment()
             runner = stack.enter_context(_running(environment))
             _early.append((runner, environment))
         stack.callback(_early.clear)
@@ -60,10 +59,6 @@ def _take_early(environment: dict[str, str]) -> AbstractContextManager[Runner] |
         return nullcontext(runner)
     _end(runner.process)  # for example, the topology is of another project than the working folder
     return None
-
-
-def _environment() -> dict[str, str]:
-    return child_environment() | logins.lend()
 
 
 @contextmanager

@@ -109,7 +109,7 @@ def plain_command(
 ) -> list[str]:
     """The same for a terminal, a socket, or no reader. The output begins with the login's greeting, if it has one."""
     try:
-        client = log_in(config, node, connect_s, within_s).client(config)
+        client = log_in(config, node, connect_s, within_s).client()
     except ConnectionError as error:
         client = ["sh", "-c", f'printf "%s\\n" "$0" >&2; exit {logins.SSH_ERROR}', str(error)]
     return [*client, *options, *_arguments(config, node, remote, connect_s)]
@@ -127,7 +127,7 @@ def _arguments(config: str, node: str, remote: str, connect_s: int | None) -> li
 
 def run_attached(words: Sequence[str]) -> int:
     """Run an ssh command with this process's input and output, and return its exit code as a shell would."""
-    code = subprocess.call(words)  # exec would end the login
+    code = subprocess.call(words)
     return code if code >= 0 else 128 - code
 
 

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import subprocess
-import tempfile
 import threading
 from contextlib import suppress
 from pathlib import Path
 
 from primetime.core import ssh
-from primetime.core.ssh import logins
+from primetime.core.ssh import login_folders
 from primetime.core.ssh.logins import SharedLogin, reason
 
 
@@ -21,32 +20,18 @@ def is_prohibited(config: str, node: str, target: tuple[str, int]) -> bool:
         return False
     earlier, nothing = len(login.messages()), subprocess.DEVNULL
     with suppress(subprocess.TimeoutExpired):  # a service may keep the connection
-        command = [*login.client(config), "-W", f"{target[0]}:{target[1]}", node]
+        command = [*login.client(), "-W", f"{target[0]}:{target[1]}", node]
         subprocess.run(command, stdin=nothing, stdout=nothing, stderr=nothing, timeout=ssh.login_limit())
     return "administratively prohibited" in login.messages()[earlier:]
-
-
-def forward(config: str, node: str, listen: str, target: tuple[str, int]) -> SharedLogin:
-    """Lead `listen`, a Unix socket or ADDRESS:PORT, to a port until the returned login ends. It takes no round trip.
-
-    Raises ConnectionError with ssh's message if it cannot log in or listen.
-    """
-    try:
-        login = ssh.log_in(config, node)
-    except ConnectionError as error:
-        raise ConnectionError(f"ssh to {node}: {error}") from None
-    request = ["ssh", "-F", "none", "-S", str(login.socket), "-O", "forward", "-L", f"{listen}:{target[0]}:{target[1]}"]
-    done = subprocess.run([*request, node], stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
-    if done.returncode:
-        raise ConnectionError(f"ssh to {node}: {reason(done.stderr) if login.is_open else login.problem()}")
-    return login
 
 
 class SocketForward:
     """A port of a host as a Unix socket that only this user can open, since some services have no login."""
 
     def __init__(self, config: str, node: str, target: tuple[str, int]) -> None:
-        self._config, self._node, self._target = config, node, target
+        self._config = config
+        self._node = node
+        self._target = target
         self._lock = threading.Lock()
         self._running: tuple[SharedLogin, Path] | None = None
 
@@ -54,12 +39,23 @@ class SocketForward:
         """Return the socket. Logs in if the host has no open login, and raises ConnectionError if that fails."""
         with self._lock:
             if self._running is None or not (self._running[0].is_open and self._running[1].exists()):
-                folder = Path(tempfile.mkdtemp(prefix="", dir=logins.folder()))
-                path = folder / f".s.PGSQL.{self._target[1]}"  # libpq needs this name; other clients take any
                 try:
-                    self._running = forward(self._config, self._node, str(path), self._target), path
-                except ConnectionError:
-                    with suppress(OSError):
-                        folder.rmdir()
-                    raise
+                    login = ssh.log_in(self._config, self._node)
+                    self._running = login, self._forward_on(login)
+                except ConnectionError as error:
+                    raise ConnectionError(f"ssh to {self._node}: {error}") from None
             return self._running[1]
+
+    def _forward_on(self, login: SharedLogin) -> Path:
+        """It takes no round trip. The socket lasts as long as the login, so later commands find it."""
+        address, port = self._target
+        path = login.folder / login_folders.digest(address, 8) / f".s.PGSQL.{port}"  # libpq needs this name
+        if path.exists():
+            return path
+        with suppress(OSError):  # it exists, or the login has ended
+            path.parent.mkdir()
+        request = login_folders.control(login.folder, "-O", "forward", "-L", f"{path}:{address}:{port}", self._node)
+        done = subprocess.run(request, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+        if done.returncode:
+            raise ConnectionError(reason(done.stderr) if login.is_open else login.problem())
+        return path

@@ -1,42 +1,38 @@
-"""The ssh logins of this process: one for each host, which carries all its commands and forwarded ports.
+"""The ssh logins of this user: one for each host, which carries all its commands and forwarded ports.
 
-A login is an OpenSSH master with its socket in a private folder. Shells wait for the end of a pipe from this process,
-and then end the logins and delete the folder. So nothing outlives the process, even after `kill -9`, and the next
-command has to authenticate again.
+A login is an OpenSSH master that stays for the next command, until it has been idle for ten minutes (ControlPersist).
 """
 
 from __future__ import annotations
 
 import atexit
-import hashlib
-import io
 import math
 import os
 import re
+import shlex
 import signal
 import subprocess
-import tempfile
 import threading
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 
 from primetime.core.paths import program_beside
-from primetime.core.waiting import pause
+from primetime.core.ssh import login_folders
+from primetime.core.ssh.login_folders import END_S, LOG, SOCKET
+from primetime.core.waiting import pause, stretch
 
-FOLDER_VARIABLE = "PRIMETIME_LOGINS"  # lends the logins to a child process, and gives ssh_jump.py its folder
-MAX_TEMP_BYTES = 40  # a socket's path has at most 104 bytes on macOS, and ssh appends 17 while it creates one
-POLL_S, END_S = 0.01, 2
+IDLE_S = 600
+RECENT_S = 5  # a kept login that has not answered for so long may be lost, as after a change of network
+PROBE_S = 2  # for its answer, before a new login replaces it
+POLL_S = 0.005
 SSH_ERROR = 255
 TIMED_OUT = "the login timed out"
 
-# The shells ignore SIGINT, because a command may need its connections to clean up after Ctrl-C.
 _HOLD_LOGIN = program_beside(__file__, "hold_login.sh")
-_HOLD_LOGIN_AT_TERMINAL = program_beside(__file__, "hold_login_at_terminal.sh")
-_HOLD_FOLDER = program_beside(__file__, "hold_folder.sh")
-_MASTER = ("-N", "-oControlMaster=yes", "-oControlPersist=no", "-oLogLevel=INFO")  # INFO tells why a port was refused
+# In the background, ssh keeps only the file of -E open. INFO tells why a port was refused.
+_MASTER = ("-N", "-oControlMaster=yes", "-oLogLevel=INFO", "-E", "/dev/stdout")
 # ssh's messages that follow the one with the cause: that of a proxy command, of a late greeting, or of the server
 _AFTER_CAUSE = re.compile(
     r"kex_exchange_identification: Connection closed|Connection closed by UNKNOWN|stdio forwarding"
@@ -51,23 +47,103 @@ def reason(errors: str) -> str:
 
 
 class SharedLogin:
-    """A login that is under way, open or over. Without a `process`, it belongs to the parent process."""
+    """A login that is under way, open or over. It takes over a `kept` folder's login, if that still answers."""
 
-    def __init__(self, socket: Path, process: subprocess.Popen[bytes] | None, is_proxied: bool) -> None:
-        self.socket, self._process, self._is_proxied = socket, process, is_proxied
+    def __init__(self, config: str, node: str, options: Sequence[str], kept: Path | None) -> None:
+        self._config = config
+        self._node = node
+        self._options = options
         self.began_s = time.monotonic()
         self.answered_s = -math.inf  # when the host last answered a survey or a probe
-        self._has_timed_out, self._was_open = False, process is None
+        self._has_timed_out = False
+        self._was_open = False
+        self._process: subprocess.Popen[bytes] | None = None  # None for a kept login
+        self._probe: subprocess.Popen[bytes] | None = None
+        self._log = -1  # stays readable when the folder has gone
+        if kept:
+            self._take_over(kept)
+        else:
+            self._log_in()
+
+    def __del__(self) -> None:
+        with suppress(OSError):
+            os.close(self._log)
+
+    def _take_over(self, kept: Path) -> None:
+        self.folder = kept
+        self._was_open = True
+        with suppress(OSError):
+            self._log = os.open(kept / LOG, os.O_RDONLY)
+        if login_folders.seconds_since_answer(kept) > RECENT_S:
+            nothing = subprocess.DEVNULL
+            command = login_folders.control(kept, self._node, "true")
+            self._probe = subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing)
+
+    def _log_in(self) -> None:
+        lines = _read_lines(self._config, self._node)
+        self.folder = login_folders.create(login_folders.login_prefix(self._config, self._node, lines))
+        self._was_open = False
+        log = self.folder / LOG
+        with suppress(OSError):
+            os.close(self._log)
+        self._log = os.open(log, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
+        options = [f"-oControlPath={self.socket}", f"-oControlPersist={IDLE_S}", *self._options]
+        may_ask = False  # for a password or a code, which only the command's own session can read
+        if proxy := re.search(r"(?m)^\s*ProxyCommand (.*)", lines):
+            options.append(f"-oProxyCommand={_with_errors_in(log, proxy[1])}")
+            may_ask = "ssh_jump.py" not in lines and _has_terminal()
+        ssh = ["ssh", "-F", self._config, *_MASTER, *options, self._node]
+        self._process = subprocess.Popen(
+            ["bash", "--norc", "-c", _HOLD_LOGIN, str(self.folder), *ssh],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=self._log,
+            start_new_session=not may_ask,
+        )
+
+    def _is_probing(self) -> bool:
+        """Whether a kept login has yet to answer. A new login replaces one that has failed to."""
+        with _lock():
+            if not self._probe:
+                return False
+            code = self._probe.poll()
+            if code is None and time.monotonic() < self.began_s + stretch(PROBE_S):
+                return True
+            self._end_probe()
+            if code == 0:
+                self.answered_s = self.began_s
+                login_folders.note_answer(self.folder)
+            else:
+                login_folders.retire(self.folder)
+                self._log_in()
+            return False
+
+    def _end_probe(self) -> None:
+        if self._probe:
+            self._probe.kill()
+            self._probe.wait()
+        self._probe = None
+
+    @property
+    def socket(self) -> Path:
+        return self.folder / SOCKET
+
+    @property
+    def is_kept(self) -> bool:
+        """Whether another process has logged in."""
+        return self._process is None
 
     @property
     def has_ended(self) -> bool:
+        if self._is_probing():
+            return False
         if self._process and self._process.poll() is not None:
             return True
         return self._was_open and not self.socket.exists()
 
     @property
     def is_open(self) -> bool:
-        is_open = self.socket.exists() and not self.has_ended
+        is_open = not self._is_probing() and self.socket.exists() and not self.has_ended
         if is_open:
             self._was_open = True
         return is_open
@@ -87,13 +163,17 @@ class SharedLogin:
     def messages(self) -> str:
         """ssh's error output so far."""
         with suppress(OSError):
-            return self.socket.with_suffix(".log").read_text(errors="replace")
+            return os.pread(self._log, os.fstat(self._log).st_size, 0).decode(errors="replace")
         return ""
 
     def problem(self) -> str:
         """Why it is not open."""
         if self._has_timed_out or not self.has_ended:
             return TIMED_OUT
+        return self.last_message()
+
+    def last_message(self) -> str:
+        """Why it has ended."""
         lines = self.messages().splitlines()
         refusals = [line for line in lines if "open failed" in line]  # by the jump host, or later of ports
         if self._was_open:
@@ -102,13 +182,16 @@ class SharedLogin:
             lines = refusals
         return reason("\n".join(lines)) or "the connection was closed"
 
-    def client(self, config: str) -> list[str]:
+    def client(self) -> list[str]:
         """The start of an ssh command that uses it. If sshd allows no further session, that logs in by itself."""
-        jump = ["env", f"{FOLDER_VARIABLE}={self.socket.parent}"] if self._is_proxied else []
-        return [*jump, "ssh", "-F", config, f"-oControlPath={self.socket}", "-oControlMaster=no"]
+        return ["ssh", "-F", self._config, f"-oControlPath={self.socket}", "-oControlMaster=no"]
 
     def close(self, *, has_timed_out: bool = False) -> None:
         self._has_timed_out |= has_timed_out
+        with _lock():
+            self._end_probe()
+        if self.socket.is_socket():
+            login_folders.end(self.folder)
         if self._process and self._process.poll() is None:
             try:
                 os.killpg(self._process.pid, signal.SIGTERM)
@@ -117,39 +200,17 @@ class SharedLogin:
             with suppress(subprocess.TimeoutExpired):
                 self._process.wait(END_S)
 
-
-class _Owner:
-    """The folder and the pipe of this process's logins."""
-
-    def __init__(self) -> None:
-        usual = tempfile.gettempdir()  # `-L` and ControlPath interpret some characters
-        is_usable = len(os.fsencode(usual)) <= MAX_TEMP_BYTES and re.fullmatch(r"[\w/.-]+", usual)
-        self.folder = Path(tempfile.mkdtemp(prefix="primetime-", dir=usual if is_usable else "/tmp"))
-        self._their_end, own_end = os.pipe()
-        self._own_end = io.FileIO(own_end, "w")  # gevent's os.close would close it only after the wait for the cleaner
-        self._cleaner = self.start_shell([_HOLD_FOLDER, str(self.folder)], Path(os.devnull))
-        atexit.register(self._close)
-
-    def start_shell(self, words: list[str], log: Path, *, keeps_terminal: bool = False) -> subprocess.Popen[bytes]:
-        with log.open("wb") as errors:
-            return subprocess.Popen(
-                ["/bin/sh", "-c", *words],
-                stdin=self._their_end,
-                stdout=subprocess.DEVNULL,
-                stderr=errors,
-                env={FOLDER_VARIABLE: str(self.folder), **os.environ},
-                start_new_session=not keeps_terminal,
-            )
-
-    def _close(self) -> None:
-        self._own_end.close()
-        with suppress(subprocess.TimeoutExpired):
-            self._cleaner.wait(END_S)
+    def leave(self) -> None:
+        """This process needs it no more. A login that is under way ends, because it may ask at the terminal."""
+        with _lock():
+            self._end_probe()
+        if not (self._was_open or self.socket.is_socket()):
+            self.close()
 
 
 _logins: dict[tuple[str, str, str], SharedLogin] = {}  # by ssh configuration, host, and its lines there
-_owner = cache(_Owner)
 _locks: dict[str, threading.RLock] = {}
+_uses_kept = True
 
 
 def start(config: str, node: str, connect_s: int, options: Sequence[str] = ()) -> SharedLogin:
@@ -158,21 +219,22 @@ def start(config: str, node: str, connect_s: int, options: Sequence[str] = ()) -
     with _lock():
         if (login := _logins.get(key)) and not login.has_ended:
             return login
-        if login:
-            login.close()
-        name, is_proxied = hashlib.sha256(repr(key).encode()).hexdigest()[:12], "ProxyCommand" in key[2]
-        if (lent := os.environ.get(FOLDER_VARIABLE)) and Path(lent, name).exists():
-            socket, process = Path(lent, name), None
-        else:
-            socket = folder() / name
-            socket.unlink(missing_ok=True)  # of an ssh that was killed
-            own_options = [f"-oControlPath={socket}", f"-oConnectTimeout={connect_s}", *options]
-            ssh = ["ssh", "-F", config, *_MASTER, *own_options, node]
-            may_ask = is_proxied and "ssh_jump.py" not in key[2] and _has_terminal()  # for a password or a code
-            words = [_HOLD_LOGIN_AT_TERMINAL if may_ask else _HOLD_LOGIN, "sh", *ssh]
-            process = _owner().start_shell(words, socket.with_suffix(".log"), keeps_terminal=may_ask)
-        _logins[key] = SharedLogin(socket, process, is_proxied)
+        kept = login_folders.find(login_folders.login_prefix(*key))
+        while kept and not _uses_kept:
+            login_folders.retire(kept.pop())  # so that this command's child processes do not use it either
+        _logins[key] = SharedLogin(config, node, [f"-oConnectTimeout={connect_s}", *options], next(iter(kept), None))
         return _logins[key]
+
+
+def use_only_new() -> None:
+    """From now on, use no login of another process, so that a revoked key is refused."""
+    global _uses_kept
+    with _lock():
+        _uses_kept = False
+        for key, login in list(_logins.items()):
+            if login.is_kept:
+                _logins.pop(key).leave()
+                login_folders.retire(login.folder)
 
 
 def find_open(config: str, node: str) -> SharedLogin | None:
@@ -181,23 +243,34 @@ def find_open(config: str, node: str) -> SharedLogin | None:
 
 
 def close(config: str, node: str) -> None:
-    """End the login to a host that stops, because commands on it would hang."""
-    for key, login in list(_logins.items()):
-        if key[:2] == (config, node):
+    """End the logins to a host that stops, because commands on it would hang."""
+    _close_matching(login_folders.host_prefix(config, node))
+
+
+def close_cluster(folder: Path) -> None:
+    """End the logins of the cluster whose ssh configurations are in this folder, also this process's later ones."""
+    prefix = login_folders.cluster_prefix(folder)
+    _close_matching(prefix)
+    atexit.register(_close_matching, prefix)
+
+
+def _close_matching(prefix: str) -> None:
+    for login in list(_logins.values()):
+        if login.folder.name.startswith(prefix):
             login.close()
+    for folder in login_folders.find(prefix):
+        login_folders.end(folder)
 
 
-def folder() -> Path:
-    """A folder for sockets that only this user can open. It is deleted when this process ends."""
-    with _lock():
-        if not _owner().folder.exists():  # temporary files of a program that runs for weeks get deleted
-            _owner.cache_clear()
-        return _owner().folder
+@atexit.register
+def _leave_all() -> None:
+    for login in list(_logins.values()):
+        login.leave()
 
 
-def lend() -> dict[str, str]:
-    """The variable with which a child process uses these logins. It must end before this process does."""
-    return {FOLDER_VARIABLE: str(folder())}
+def _with_errors_in(log: Path, proxy_command: str) -> str:
+    """With ControlPersist, ssh discards the error output of a proxy command."""
+    return shlex.join(["sh", "-c", f'exec "${{SHELL:-sh}}" -c "$0" 2>>{log}', f"exec {proxy_command}"])
 
 
 def _has_terminal() -> bool:
@@ -207,11 +280,14 @@ def _has_terminal() -> bool:
 
 
 def _key(config: str, node: str) -> tuple[str, str, str]:
-    """A host that was replaced has the same name, but other lines."""
+    return config, node, _read_lines(config, node)
+
+
+def _read_lines(config: str, node: str) -> str:
     with suppress(OSError):
         if lines := re.search(rf"(?ms)^Host {re.escape(node)}\n(.*?)(^Host |\Z)", Path(config).read_text()):
-            return config, node, lines[1]
-    return config, node, ""
+            return lines[1]
+    return ""
 
 
 def _lock() -> threading.RLock:

@@ -64,7 +64,7 @@ def _host_key(network: Network, record: NodeRecord) -> str:
 
 
 def close_login(network: Network, name: str) -> None:
-    """End this process's login to a host, if there is one: it would hang when the host is killed."""
+    """End the logins to a host: they would hang when the host is killed."""
     ssh_logins.close(str(network.ssh_config), name)
 
 

@@ -15,6 +15,7 @@ from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.guards import interruptions, objections
 from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
+from primetime.core.ssh import logins
 from primetime.inventory import backup_keys, only_copies
 from primetime.inventory.model import Inventory
 from primetime.inventory.needed_collectors import check_stored_key
@@ -39,6 +40,7 @@ from primetime.providers.doctor import Finding, remote
 from primetime.providers.ec2 import entrances, generators, lock, parking, parking_record, undeclared, up_down
 from primetime.providers.ec2.boot import config_bundle, golden_images
 from primetime.providers.ec2.hosts import health, live, outdated_nodes, own_keys
+from primetime.providers.ec2.hosts.ssh import state_folder
 from primetime.providers.ec2.kinds import queue as ec2_queues
 from primetime.providers.ec2.losses import find_losses, list_only_copies
 from primetime.providers.ec2.planning import interrupting_steps, preview, stacks
@@ -320,6 +322,7 @@ class Ec2Provider(Provider):
         guarded = self._guarded_groups()
         dns = _dns_names(topology)
         up_down.down(self.services, topology.name, reporter.progress, options.leave_spools, guarded, dns)
+        logins.close_cluster(state_folder(topology))
         return Deleted()
 
     def _guarded_groups(self) -> list[str]:

@@ -13,7 +13,8 @@ from primetime.core.errors import NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.guards import objections
 from primetime.core.messages.progress import Progress, Reporter
 from primetime.core.plurals import plural
-from primetime.drivers.ssh.login import Server
+from primetime.core.ssh import logins
+from primetime.drivers.ssh.login import Server, folder_of
 from primetime.drivers.ssh.on_server import Release
 from primetime.drivers.ssh.site import OURS, RELEASED, UNREACHABLE, ReachedServer, Site, recorded_servers
 from primetime.inventory import backup_keys, only_copies, protection
@@ -153,7 +154,9 @@ class ServersProvider(DriverProvider):
         servers = self._survey(None)
         if options.purge:
             self._save_backup_key(reporter)
-        return self._release(servers, None, options.purge, reporter)
+        deleted = self._release(servers, None, options.purge, reporter)
+        logins.close_cluster(folder_of(self.topology.name))
+        return deleted
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:
         from primetime.maintenance.lost_data import ACTION
@@ -189,6 +192,7 @@ class ServersProvider(DriverProvider):
     def doctor(self) -> list[Finding]:
         from primetime.providers.servers import checks
 
+        logins.use_only_new()  # a kept login proves no access
         return checks.of_servers(self.topology)
 
     def after_converge(self, progress: Progress, *, has_failed: bool) -> None:

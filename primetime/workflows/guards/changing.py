@@ -10,6 +10,7 @@ from primetime.core import notices
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.core.guards import confirmation, interruptions, objections
 from primetime.core.guards.refusals import Refusal
+from primetime.core.ssh import logins
 from primetime.inventory.records import extensions, guard_record, hotfix, review_wording
 from primetime.inventory.records.record_review import Review
 from primetime.providers.base import Provider, provider_for
@@ -92,6 +93,7 @@ def _locking(change: Change, terms: Terms) -> Iterator[None]:
         with change.provider.rehearsal_lock(change.action, terms.progress) as change.renewal:
             yield
     else:
+        logins.use_only_new()
         with change.provider.lock(change.action) as change.renewal:
             token = _locked.set(_locked.get() | {cluster})
             try:

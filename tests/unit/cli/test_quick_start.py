@@ -25,7 +25,8 @@ groups:
 """
 # Runs a command with the local hosts in the current folder, and writes down what it has done.
 PROGRAM = """
-import atexit, json, pathlib, sys
+import atexit, json, os, pathlib, sys
+os.environ["COMMAND"] = str(os.getpid())
 from primetime.core import paths
 paths.STATE, paths.RUN = pathlib.Path("state").absolute(), pathlib.Path("run").absolute()
 early = []
@@ -39,7 +40,7 @@ atexit.register(lambda: pathlib.Path("seen.json").write_text(json.dumps([early, 
 from primetime.cli import main
 main()
 """
-# A master creates its socket and stays. Any other call succeeds without output.
+# A master creates its socket and stays as long as the command. Any other call succeeds without output.
 SSH = """#!/bin/sh
 case $* in
     *ControlMaster=yes*) echo login >>calls ;;
@@ -48,7 +49,7 @@ esac
 for word; do
     case $word in -oControlPath=*) : >"${word#*=}" ;; esac
 done
-exec sleep 600
+exec tail --pid=$COMMAND --sleep-interval=0.1 -f /dev/null
 """
 SERVERS = """\
 name: racks

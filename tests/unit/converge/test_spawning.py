@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-from pathlib import Path
 
 PROGRAM = """
 from gevent import monkey
@@ -32,24 +31,9 @@ assert [each.get().stdout for each in both] == ["met\\n", ""]
 gevent.idle()
 assert os.listdir("/proc/self/fd") == descriptors
 """
-WITH_LOGINS = """
-from gevent import monkey
-monkey.patch_all()
-from primetime.converge.engine import spawning
-from primetime.core.ssh import logins
-
-spawning.install()
-logins.END_S = 86400
-print(logins.folder())
-"""
 
 
 def test_they_behave_as_usual_and_the_process_does_not_fork(tmp_path):
     command = [sys.executable, "-W", "always:This process", "-c", PROGRAM]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
     assert (done.returncode, done.stderr) == (0, "")
-
-
-def test_the_process_ends_its_logins_without_waiting_for_their_time_limit(tmp_path):
-    folder = subprocess.check_output([sys.executable, "-c", WITH_LOGINS], cwd=tmp_path, text=True, timeout=120)
-    assert not Path(folder.strip()).exists()

@@ -1,14 +1,16 @@
 """Connections to the cluster's hosts ignore proxies, and name the host if its ssh fails."""
 
 import socket
+import tempfile
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from urllib.error import HTTPError
 
 import pytest
 
 from primetime.core import connections, http_client
-from primetime.core.ssh import logins as ssh_logins
+from primetime.core.ssh import login_folders
 
 
 class Redirecting(BaseHTTPRequestHandler):
@@ -41,12 +43,12 @@ def test_a_redirect_can_be_refused(url):
 
 @pytest.mark.needs("ssh")
 def test_a_failed_login_names_the_host_and_leaves_no_folder(tmp_path, monkeypatch):
-    before = set(ssh_logins.folder().glob("*/"))  # the folder of the logins lasts until the process ends
     monkeypatch.setattr(connections, "_routes", {})
+    monkeypatch.setattr(tempfile, "tempdir", "/tmp")
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         (tmp_path / "config").write_text(f"HostName 127.0.0.1\nPort {closed.getsockname()[1]}\n")
         connections.set_route("127.0.0.2", connections.Route(str(tmp_path / "config"), "store-1"))
         with pytest.raises(OSError, match=r"ssh to store-1: .*Connection refused"):
             connections.connect(("127.0.0.2", 9), 30)
-    assert set(ssh_logins.folder().glob("*/")) == before
+    assert not list(Path(tempfile.gettempdir()).glob(f"{login_folders.cluster_prefix(tmp_path)}*"))

@@ -10,7 +10,7 @@ import pytest
 from primetime.core import waiting
 from primetime.core.files import write_text
 from primetime.core.ssh import proxy as ssh_proxy
-from primetime.core.ssh.forward import forward
+from primetime.core.ssh.forward import SocketForward
 from primetime.data.storage.counts.client import Login, connect
 from primetime.data.storage.hbase import rpc
 
@@ -27,7 +27,7 @@ def slow_machine(monkeypatch, tmp_path):
 def test_a_forwarded_port_waits_longer_for_its_login(load_per_core, seconds, monkeypatch):
     monkeypatch.setattr(os, "getloadavg", lambda: (load_per_core * os.cpu_count(), 0.0, 0.0))
     with pytest.raises(ConnectionError, match=f"ConnectTimeout={seconds} "):
-        forward(os.devnull, "store-1", "127.0.0.1:1", ("127.0.0.1", 1))
+        SocketForward(os.devnull, "store-1", ("127.0.0.1", 1)).ensure()
 
 
 def test_a_jump_host_gets_more_time(tmp_path):

@@ -11,7 +11,7 @@ from primetime.core import ssh
 from primetime.core.files import write_text
 from primetime.core.hosts import urgency
 from primetime.core.ssh import logins as ssh_logins
-from primetime.core.ssh.forward import forward
+from primetime.core.ssh.forward import SocketForward
 from primetime.core.terminal.console import Console
 from primetime.drivers.ssh import site, surveys
 from primetime.drivers.ssh.login import Login, Server
@@ -54,7 +54,7 @@ def survey():
 
 def forward_port():
     with pytest.raises(ConnectionError, match="timed out"):
-        forward("config", "store-1", "socket", ("127.0.0.1", 9))
+        SocketForward("config", "store-1", ("127.0.0.1", 9)).ensure()
 
 
 @pytest.mark.parametrize("first", [survey, forward_port])

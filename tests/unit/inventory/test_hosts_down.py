@@ -3,8 +3,10 @@
 import os
 import socket
 import subprocess
+import time
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import redis
@@ -82,7 +84,9 @@ def test_a_slow_login_is_an_answer_on_a_slow_or_busy_machine(
 
     hosts = inventory("demo")
     monkeypatch.setattr(subprocess, "run", login)
-    monkeypatch.setattr(ssh, "log_in", lambda *_: SharedLogin(Path(), None, is_proxied=False))
+    monkeypatch.setattr(
+        ssh, "log_in", lambda *_: Mock(SharedLogin, began_s=time.monotonic(), answered_s=0, client=list)
+    )
     monkeypatch.setattr(os, "getloadavg", lambda: (load, 0.0, 0.0))
     monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
     hosts = replace(hosts, located={name: replace(at, ssh_config="config") for name, at in hosts.located.items()})

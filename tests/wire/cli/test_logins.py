@@ -169,7 +169,7 @@ def test_each_command_of_a_declared_backup_logs_in_once(start, moto, monkeypatch
         code = 3 if line == "backup check" else 0  # a backup without events proves nothing
         assert (run(servers, line), servers.logins.pop("store-1", 0)) == (code, min(1, expected[line])), line
         counted[line] = servers.surveys.pop("store-1", 0)
-        for login in ssh_logins._logins.values():  # as at the end of its process
+        for login in ssh_logins._logins.values():  # as after ten idle minutes
             login.close()
     assert counted == expected
 

@@ -1,13 +1,14 @@
 """The shared login of a host, with the real ssh client."""
 
 import os
+import re
 import signal
 import socket
 import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -17,6 +18,7 @@ from pyinfra.api.exceptions import ConnectError
 from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, FastSSH
 from primetime.core import ssh
 from primetime.core.paths import child_environment
+from primetime.core.ssh import login_folders
 from primetime.core.ssh import logins as ssh_logins
 from primetime.core.ssh import proxy as ssh_proxy
 from primetime.core.ssh.config import Host, host_key, write_config
@@ -30,7 +32,10 @@ NODE = "store-1"
 PROGRAM = """
 import os, sys
 from primetime.core import ssh
-from primetime.core.ssh import forward as ssh_forward
+from primetime.core.ssh import forward as ssh_forward, logins
+logins.IDLE_S = int(os.environ.get("IDLE_S", logins.IDLE_S))
+if "LOCKS" in os.environ:
+    logins.use_only_new()
 os.open(os.environ.get("TERMINAL", os.devnull), os.O_RDWR)  # a new session takes the first terminal that it opens
 ssh.run(sys.argv[1], "store-1", "true")
 for node in sys.argv[2:]:
@@ -78,37 +83,114 @@ def test_commands_ports_and_a_child_process_share_one_login_also_at_the_jump_hos
     with ThreadPoolExecutor(16) as pool:
         outputs = pool.map(lambda name: ssh.run(config, name, "true"), servers.names * 2)
         assert (set(pool.map(greeting_at, forwards)), set(outputs)) == ({b"SSH-"}, {""})
-    with start_program(config, **ssh_logins.lend()) as child:
+    with start_program(config) as child:
         assert child.communicate()[1] == ""
     ssh.run(config, NODE, "true")
     assert servers.logins == dict.fromkeys((*servers.names, GATE), 1)
 
 
+def run_program(config, **variables):
+    """Its forwarded socket and its errors."""
+    with start_program(str(config), **variables) as process:
+        output, errors = process.communicate()
+    return output.strip(), errors
+
+
+def test_later_commands_use_the_login_and_the_ports_of_the_first(servers):
+    config = config_as_on_ec2(servers)
+    first = run_program(config)
+    os.utime(Path(first[0]).parents[1] / login_folders.SOCKET, (0, 0))
+    assert (run_program(config), run_program(config), first[1]) == (first, first, "")
+    assert servers.logins == {GATE: 1, NODE: 1}
+
+
 @pytest.mark.parametrize("end", [None, signal.SIGINT, signal.SIGKILL])
-def test_nothing_outlives_a_process_so_a_revoked_key_is_refused_at_once(servers, end):
-    config, servers.frozen = config_as_on_ec2(servers), {"watch-1"}
+def test_nothing_outlives_the_idle_time(servers, end):
+    config = config_as_on_ec2(servers)
     with (
         tempfile.TemporaryDirectory(dir="/tmp") as temporary,
-        start_program(config, "watch-1", TMPDIR=temporary, PRIMETIME_TIME_FACTOR="100") as process,
+        start_program(config, TMPDIR=temporary, IDLE_S="3") as process,
     ):
         path = Path(process.stdout.readline().strip())
         assert path.is_socket() and path.is_relative_to(temporary) and path.parents[1].stat().st_mode & 0o077 == 0
-        wait_for(lambda: servers.held, "a login that is under way")
         if end:
             os.killpg(process.pid, end)
             process.wait()
         assert process.communicate()[1] == ""
-        assert servers.logins == {GATE: 1, NODE: 1}
         wait_for(lambda: not any(Path(temporary).iterdir()), "the removal of the sockets")
-        assert not list(servers.folder.glob("jump-*"))
         wait_for(lambda: not servers.is_connected(), "the end of all connections")
+        wait_for(lambda: not list(servers.folder.glob("jump-*")), "the removal of the jump host's socket")
+
+
+def test_a_login_that_is_under_way_ends_with_its_command(servers):
+    servers.frozen = {"watch-1"}
+    with (
+        tempfile.TemporaryDirectory(dir="/tmp") as temporary,
+        start_program(str(servers.config), "watch-1", TMPDIR=temporary, PRIMETIME_TIME_FACTOR="100") as process,
+    ):
+        path = Path(process.stdout.readline().strip())
+        wait_for(lambda: servers.held, "a login that is under way")
+        assert process.communicate()[1] == ""
+        assert list(Path(temporary).iterdir()) == [path.parents[1]]
+
+
+def test_a_command_with_the_lock_logs_in_anew_and_leaves_no_login_of_a_revoked_key(servers):
+    run_program(servers.config)
     servers.is_key_revoked = True
-    result = ssh.Host(config, NODE).attempt("true")
-    assert result.returncode == 255 and "Permission denied" in ssh.failure(result)
+    assert run_program(servers.config)[1] == ""
+    assert "Permission denied" in run_program(servers.config, LOCKS="")[1]
+    assert "Permission denied" in run_program(servers.config)[1]
+    wait_for(lambda: not servers.is_connected(), "the end of all connections")
+
+
+def test_a_new_login_leaves_the_sessions_of_other_commands(servers):
+    servers.ports = {1: servers.port_of(GATE)}
+    forward = SocketForward(str(servers.config), NODE, ("127.0.0.1", 1))
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(forward.ensure()))
+        assert connection.recv(4) == b"SSH-"
+        assert run_program(servers.config, LOCKS="")[1] == ""
+        connection.recv(4096)
+        connection.sendall(b"SSH-2.0-test\r\n")
+        assert connection.recv(1)
+    assert (greeting_at(forward), servers.logins[NODE]) == (b"SSH-", 2)
+
+
+@pytest.mark.parametrize("fault", [signal.SIGSTOP, signal.SIGKILL])
+def test_a_kept_login_that_does_not_answer_is_replaced(servers, fault):
+    folder = Path(run_program(servers.config)[0]).parents[1]
+    check = subprocess.run(login_folders.control(folder, "-O", "check", NODE), capture_output=True, text=True)
+    master = int(re.search(r"pid=(\d+)", check.stderr)[1])
+    os.utime(folder / login_folders.SOCKET, (0, 0))
+    os.kill(master, fault)
+    try:
+        assert (run_program(servers.config)[1], servers.logins, folder.exists()) == ("", {NODE: 2}, False)
+    finally:
+        with suppress(ProcessLookupError):
+            os.kill(master, signal.SIGKILL)
+
+
+def test_a_folder_that_others_can_write_is_not_trusted(servers):
+    Path(run_program(servers.config)[0]).parents[1].chmod(0o777)
+    assert (run_program(servers.config)[1], servers.logins) == ("", {NODE: 2})
+
+
+def test_no_login_outlives_its_cluster(servers):
+    folder = Path(run_program(servers.config)[0]).parents[1]
+    ssh.run(str(servers.config), "redis-1", "true")
+    ssh_logins.close_cluster(servers.folder)
+    wait_for(lambda: not servers.is_connected(), "the end of all connections")
+    assert not folder.exists()
+
+
+def test_the_error_of_a_proxy_command_is_the_reason(servers):
+    servers.is_key_revoked = True
+    with pytest.raises(ConnectionError, match=f"jump host {GATE}: .*Permission denied"):
+        ssh.log_in(config_as_on_ec2(servers), NODE)
 
 
 @pytest.mark.parametrize("end", [None, signal.SIGKILL])
-def test_a_proxy_command_can_ask_at_the_terminal_and_ends_with_the_process(servers, end):
+def test_a_proxy_command_can_ask_at_the_terminal_once(servers, end):
     relay = f"ssh -F {servers.config} -W 127.0.0.1:{servers.port_of(NODE)} {GATE}"
     asking = f"sh -ec 'read code </dev/tty; test $code = 4711; exec {relay}'"
     (config := servers.folder / "asking").write_text(
@@ -121,9 +203,9 @@ def test_a_proxy_command_can_ask_at_the_terminal_and_ends_with_the_process(serve
         if end:
             process.send_signal(end)
         assert process.communicate()[1] == ""
-    wait_for(lambda: not servers.is_connected(), "the end of all connections")
     os.close(keyboard)
     os.close(terminal)
+    assert run_program(config)[1] == ""
     assert servers.logins == {GATE: 1, NODE: 1}
 
 
