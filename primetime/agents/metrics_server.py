@@ -39,7 +39,7 @@ class MetricsServer(DaemonThreadServer):
     ) -> None:
         super().__init__(address, _Handler)
         self.json_pages = json_pages or {}
-        self.rendered = rendered
+        self.metric_pages = {"/metrics": rendered}
         self._slots = threading.BoundedSemaphore(MAX_REQUESTS)
 
     def verify_request(self, request: Any, client_address: Any) -> bool:
@@ -68,11 +68,11 @@ class _Handler(BaseHTTPRequestHandler):
         if page := self.server.json_pages.get(self.path):
             self._respond(200, page(), "application/json")
             return
-        if self.path != "/metrics":
+        if self.path not in self.server.metric_pages:
             self._respond(404, "not found: GET /metrics\n")
             return
         try:
-            text = self.server.rendered()
+            text = self.server.metric_pages[self.path]()
         except Unavailable as error:
             self._respond(503, f"{error}\n")
         else:

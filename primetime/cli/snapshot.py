@@ -7,6 +7,7 @@ from primetime.cli.host_options import add_dry_run, add_during_show, overrides_o
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
+from primetime.maintenance import snapshot_list
 from primetime.topology import Topology, load
 from primetime.workflows.data import snapshot
 from primetime.workflows.guards.changing import changing, preview
@@ -40,14 +41,15 @@ def run(arguments: argparse.Namespace, console: Console) -> int:
     if arguments.action == "delete":
         _delete(topology, arguments.name, console, dry=arguments.dry or not arguments.yes)
         return 0
-    snapshots = snapshot.snapshots_of(live(topology))
     if arguments.action == "take":
+        snapshots = snapshot.snapshots_of(live(topology))
         with changing(topology, "snapshot take"), console.stage("snapshot"):
             name = snapshots.take()
         console.print(f"took the snapshot {name}")
         console.result({"name": name})
     else:
-        rows = [(name, taken.isoformat(), expires.isoformat()) for name, taken, expires in snapshots.list()]
+        listed = snapshot_list.read_on_hosts(live(topology))
+        rows = [(name, taken.isoformat(), expires.isoformat()) for name, taken, expires in listed]
         head = ("name", "taken", "expires")
         console.print(table(rows, head) if rows else f"no snapshots: {topology.command('snapshot', 'take')} takes one")
         console.result({"snapshots": [dict(zip(head, row, strict=True)) for row in rows]})
@@ -61,7 +63,7 @@ def _delete(topology: Topology, name: str, console: Console, *, dry: bool) -> No
 
 
 def _preview(topology: Topology, arguments: argparse.Namespace, console: Console) -> None:
-    taken = snapshot.find(topology, snapshot.snapshots_of(live(topology)), arguments.name).taken
+    taken = snapshot.find(live(topology), arguments.name).taken
     lost = f"the events, dead letters and ledger rows that were stored after {taken:%Y-%m-%d %H:%M:%S} UTC"
     console.print(f"would remove {lost}; a new snapshot would keep them until it expires")
     console.result({"name": arguments.name, "would_remove": [lost]})

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 import socket
-import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -23,9 +22,8 @@ Probe = Mapping[str, Any]  # the fields of rolespec.probes.Probe
 Answers = Mapping[str, "str | None"]
 
 
-def exchange(address: str, port: int, request: str, wait_s: float, delay_s: float) -> str | None:
-    """Send a request after a delay. Returns the answer, which is empty for a closed port, or None after a timeout."""
-    time.sleep(delay_s)
+def exchange(address: str, port: int, request: str, wait_s: float) -> str | None:
+    """Send a request. Returns the answer, which is empty for a closed port, or None after a timeout."""
     answer = b""
     try:
         with socket.create_connection((address, port), wait_s) as connection:
@@ -46,7 +44,7 @@ def ask(probes: Sequence[Probe]) -> dict[str, str | None]:
     answers = {}
     for probe in probes:
         port = str(probe["port"])
-        answer = exchange(probe["address"], probe["port"], probe["request"], WAIT_S, 0) if probe["request"] else ""
+        answer = exchange(probe["address"], probe["port"], probe["request"], WAIT_S) if probe["request"] else ""
         if answer or port in listening:
             answers[port] = answer
     return answers

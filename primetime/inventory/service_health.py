@@ -30,12 +30,11 @@ _SOCKET = re.compile(r"^(tcp|udp) +\S+ +\d+ +\d+ +\S+:(\d+) ", re.MULTILINE)
 
 
 class Page(NamedTuple):
-    """A page to read from an endpoint, `delay_s` after the login."""
+    """A page to read from an endpoint."""
 
     group: str
     endpoint: str
     path: str
-    delay_s: float = 0
 
 
 class HostFile(NamedTuple):
@@ -125,10 +124,10 @@ def _requests(address: str, endpoints: list[tuple[str, Endpoint]], pages: tuple[
         where = "127.0.0.1" if endpoint.loopback else address, endpoint.port
         of_group = [other for owner, other in endpoints if owner == group]
         if request := probes.request_for(settings_classes()[group], endpoint, of_group):
-            requests[str(endpoint.port)] = *where, request, wait_s, 0.0
+            requests[str(endpoint.port)] = *where, request, wait_s
         for page in pages:
             if page[:2] == (group, endpoint.name):
-                requests[str(page)] = *where, probes.GET.format(page.path), wait_s - page.delay_s, page.delay_s
+                requests[str(page)] = *where, probes.GET.format(page.path), wait_s
     return requests
 
 

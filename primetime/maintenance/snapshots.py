@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import NamedTuple
 
 from primetime.core.errors import PrimetimeError, UsageError
 from primetime.inventory.model import Inventory
@@ -17,28 +15,12 @@ TIMEOUT_S = 3600.0
 DEFAULT_DAYS = 7  # for snapshots that are taken on request while the daily ones are off
 
 
-class Snapshot(NamedTuple):
-    """HBase deletes a snapshot when it `expires`."""
-
-    name: str
-    taken: datetime
-    expires: datetime
-
-
 class Snapshots:
     """`run` calls the program with arguments and returns its output. New snapshots are kept for `days`."""
 
     def __init__(self, run: Callable[..., str], days: int) -> None:
         self._run = run
         self._days = str(days if days > 0 else DEFAULT_DAYS)
-
-    def list(self) -> list[Snapshot]:
-        """Return the complete snapshots, oldest first."""
-        snapshots = []
-        for name, taken_ms, kept_s in fields_of(self._run("list"), "snapshot"):
-            taken = datetime.fromtimestamp(int(taken_ms) // 1000, UTC)
-            snapshots.append(Snapshot(name, taken, taken + timedelta(seconds=int(kept_s))))
-        return sorted(snapshots)
 
     def take(self) -> str:
         """Take a snapshot, and return its name."""

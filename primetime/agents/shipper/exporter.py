@@ -57,10 +57,16 @@ def read_fresh_status(path: Path) -> dict[str, Any]:
     return status
 
 
+def earlier_file(status: Path) -> Path:
+    """The status of about two seconds ago, from which the command `status` gets rates without waiting."""
+    return status.with_stem("earlier")
+
+
 def run(address: str, port: int, status: Path, stop: Event, supervisor: int) -> None:
     """Serve until `stop` is set, or the process `supervisor` is no longer the parent."""
     try:
         with _Server((address, port), lambda: _render(status)) as server:
+            server.metric_pages["/metrics?earlier"] = lambda: _render(earlier_file(status))
             while not stop.is_set() and os.getppid() == supervisor:
                 server.handle_request()
     except (OSError, PrimetimeError) as error:

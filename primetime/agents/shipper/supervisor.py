@@ -9,6 +9,7 @@ import logging
 import multiprocessing
 import os
 import time
+from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -38,6 +39,7 @@ log = logging.getLogger("shipper")
 
 POLL_INTERVAL_S = 0.2
 STATUS_EVERY_S = 1.0
+KEPT_STATUSES = 3
 STOP_WITHIN_S = 5.0  # a put may block a lane for longer; it is repeated after the next start
 RESTART_MAX_S = 30.0
 STATUS = "status.json"
@@ -134,6 +136,7 @@ class Supervisor:
             self._children[POLLS] = _Child(partial(_run_publisher, config, sinks, polls))
         self._started_ms = time.time_ns() // 1_000_000
         self._status_s = float("-inf")
+        self._statuses = deque[dict[str, Any]](maxlen=KEPT_STATUSES)
         self._last_error = ""
 
     def run(self, stop: Event) -> int:
@@ -203,6 +206,9 @@ class Supervisor:
             self._spool, self._reports(), started_ms=self._started_ms, restarts=restarts, trouble=self._last_error
         )
         lane_status.write(self._config.run / STATUS, composed)
+        self._statuses.append(composed)
+        if len(self._statuses) == KEPT_STATUSES:
+            lane_status.write(exporter.earlier_file(self._config.run / STATUS), self._statuses[0])
 
     def _drain_exit_code(self) -> int | None:
         """Return 0 if the spool's drain is complete, 3 if only unshippable segments remain, otherwise None."""

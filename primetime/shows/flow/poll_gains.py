@@ -17,6 +17,7 @@ from primetime.core.vote_outcomes import COUNTED, FAULTS, REASONS
 from primetime.data.storage.polls.last_votes import ON_AIR_S
 
 WINDOW_S = 1.5  # planned between two readings
+SHORTEST_S = 1.0
 
 Reading = tuple[Mapping[str, float], Mapping[str, float]]  # the samples of one page, before and after
 _POLL = r'\{show="([^"]+)",poll=("(?:[^"\\]|\\.)*")(?:,\w+="(\w+)")?'
@@ -143,6 +144,12 @@ def seconds_between(reading: Reading) -> float:
         if clock in before and after.get(clock, 0) > before[clock]:
             return round(after[clock] - before[clock], 1)
     return WINDOW_S
+
+
+def are_apart(reading: Reading) -> bool:
+    """Whether there is enough time between two readings for a rate."""
+    before, after = reading
+    return any(after.get(clock, 0) - before[clock] >= SHORTEST_S for clock in _CLOCKS if clock in before)
 
 
 def _samples(readings: Sequence[Reading]) -> Iterator[tuple[tuple[str, str], str, float, float, float]]:

@@ -5,8 +5,9 @@ It needs no Prometheus. If one answers, the share of failed votes is that of the
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import NamedTuple
 
 from primetime.core import vote_verdicts as verdicts
@@ -14,6 +15,7 @@ from primetime.core.parsing import metrics_text
 from primetime.core.plurals import plural
 from primetime.core.vote_outcomes import REASONS
 from primetime.core.vote_verdicts import ACCEPTED, COUNTED, IDLE, LATE, LATE_S, NO, PARTLY, UNKNOWN, YES
+from primetime.core.waiting import pause
 from primetime.inventory.model import MISSING, STOPPED
 from primetime.inventory.service_health import Health, Page
 from primetime.rolespec.settings import settings_classes
@@ -24,9 +26,12 @@ from primetime.topology import unshipped
 
 MAX_NAMED = 3
 
-BEFORE, AFTER = (Page("collector", "metrics", "/metrics", delay_s) for delay_s in (0, WINDOW_S))
-SHIPPER, SHIPPER_AFTER = (Page("shipper", "metrics", "/metrics", delay_s) for delay_s in (0, WINDOW_S))
-READINGS = (BEFORE, AFTER, SHIPPER, SHIPPER_AFTER)
+BEFORE = Page("collector", "metrics", "/metrics?earlier")
+AFTER = Page("collector", "metrics", "/metrics")
+SHIPPER_BEFORE = Page("shipper", "metrics", "/metrics?earlier")
+SHIPPER = Page("shipper", "metrics", "/metrics")
+READINGS = (BEFORE, AFTER, SHIPPER_BEFORE, SHIPPER)
+_EARLIER = {AFTER: BEFORE, SHIPPER: SHIPPER_BEFORE}
 PAGES = (*READINGS, vote_losses.HISTORY)
 
 
@@ -35,6 +40,18 @@ class FlowStage(NamedTuple):
 
     state: str
     detail: str
+
+
+def with_two_readings(examine: Callable[[], Health]) -> Health:
+    """Examine a node. A service that has just started has no earlier page, so its node is examined twice."""
+    first = examine()
+    present = {page: text for page, text in first.pages.items() if page in _EARLIER}
+    if all(poll_gains.are_apart((_samples(first, _EARLIER[page]), _samples(first, page))) for page in present):
+        return first
+    pause(WINDOW_S)
+    second = examine()
+    pages = {page: text for page, text in second.pages.items() if page not in _EARLIER.values()}
+    return replace(second, pages=pages | {_EARLIER[page]: text for page, text in present.items()})
 
 
 def judge(nodes: Sequence[Health], declared: Sequence[str]) -> dict[str, FlowStage]:
@@ -64,8 +81,8 @@ def open_polls(nodes: Sequence[Health]) -> list[PollGain]:
 
 
 def polls_on_air(nodes: Sequence[Health]) -> list[PollGain]:
-    """Needs only the page BEFORE, so it takes no time."""
-    return poll_gains.read_on_air([_samples(node, BEFORE) for node in nodes])
+    """Needs only the page AFTER."""
+    return poll_gains.read_on_air([_samples(node, AFTER) for node in nodes])
 
 
 def unopened_polls(nodes: Sequence[Health]) -> list[UnopenedPoll]:
@@ -247,8 +264,7 @@ def _samples(node: Health, page: Page) -> dict[str, float]:
 
 
 def _readings(node: Health) -> list[Reading]:
-    pairs = ((BEFORE, AFTER), (SHIPPER, SHIPPER_AFTER))
-    return [(_samples(node, first), _samples(node, last)) for first, last in pairs]
+    return [(_samples(node, earlier), _samples(node, present)) for present, earlier in _EARLIER.items()]
 
 
 def _join_reasons(texts: Sequence[str]) -> str:

@@ -10,7 +10,9 @@ from primetime.data.storage.polls import restores
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.maintenance.snapshots import Snapshot, Snapshots, on_master
+from primetime.maintenance import snapshot_list
+from primetime.maintenance.snapshot_list import Snapshot
+from primetime.maintenance.snapshots import Snapshots, on_master
 from primetime.rolespec.settings import value
 from primetime.shows.erasure.erase_again import keeping_erasures
 from primetime.topology import Topology
@@ -24,12 +26,13 @@ def snapshots_of(inventory: Inventory) -> Snapshots:
     return Snapshots(on_master(inventory), int(value("hbase", "snapshot_days", inventory.topology.settings)))
 
 
-def find(topology: Topology, snapshots: Snapshots, name: str) -> Snapshot:
+def find(inventory: Inventory, name: str) -> Snapshot:
     """The snapshot of this name. Raises UsageError if there is none."""
-    for snapshot in snapshots.list():
+    for snapshot in snapshot_list.read_on_hosts(inventory):
         if snapshot.name == name:
             return snapshot
-    raise UsageError(f"there is no snapshot {name}", hint=f"{topology.command('snapshot', 'list')} lists them")
+    hint = f"{inventory.topology.command('snapshot', 'list')} lists them"
+    raise UsageError(f"there is no snapshot {name}", hint=hint)
 
 
 def restore(topology: Topology, name: str, overrides: Overrides, reporter: Reporter) -> str:
@@ -37,7 +40,7 @@ def restore(topology: Topology, name: str, overrides: Overrides, reporter: Repor
     with changing(topology, "snapshot restore", overrides):
         inventory = live(topology)
         snapshots = snapshots_of(inventory)
-        find(topology, snapshots, name)
+        find(inventory, name)
         with (
             reporter.stage("restore"),
             closing(hbase_of(inventory, MARK_TIMEOUT_S, keep_silent=True)) as hbase,
@@ -55,8 +58,8 @@ def restore(topology: Topology, name: str, overrides: Overrides, reporter: Repor
 def delete(topology: Topology, name: str, *, dry: bool) -> Snapshot:
     """Delete a snapshot before it expires, and return it. The tables stay as they are."""
     with changing(topology, "snapshot delete", dry=dry):
-        snapshots = snapshots_of(live(topology))
-        snapshot = find(topology, snapshots, name)
+        inventory = live(topology)
+        snapshot = find(inventory, name)
         if not dry:
-            snapshots.delete(name)
+            snapshots_of(inventory).delete(name)
     return snapshot

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from typing import Any
 
 from primetime.core.hosts import urgency
@@ -84,7 +85,8 @@ def read_overview(inventory: Inventory) -> Overview:
     topology = inventory.topology
     pages = (*vote_flow.PAGES, firing_alerts.PAGE)
     files = (backlog.METRICS, backlog.FILES, shipper_errors.STATUS)
-    nodes = in_parallel(lambda node: examine(inventory, node, pages, files), topology.nodes, AT_ONCE)
+    looks = [partial(examine, inventory, node, pages, files) for node in topology.nodes]
+    nodes = in_parallel(vote_flow.with_two_readings, looks, AT_ONCE)
     if was_urgent and len(nodes) > 1 and all(health.absence for health in nodes):
         urgency.relax()
         return read_overview(inventory)

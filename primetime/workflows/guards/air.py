@@ -89,7 +89,7 @@ def _find_live_polls(topology: Topology) -> list[PollGain]:
         return []
     running = [node for node in inventory.topology.in_group("collector") if _is_located(inventory, node.name)]
     asked = running[:_ASKED_COLLECTORS]
-    return vote_flow.polls_on_air(in_parallel(lambda node: examine(inventory, node, (vote_flow.BEFORE,)), asked))
+    return vote_flow.polls_on_air(in_parallel(lambda node: examine(inventory, node, (vote_flow.AFTER,)), asked))
 
 
 def find_needed(planned: Sequence[Interruption]) -> list[Interruption]:

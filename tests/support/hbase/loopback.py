@@ -36,6 +36,7 @@ class LoopbackHbase:
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self._folder, self._stack = folder, stack
         self.gateway = HOST, free_port()
+        self.master_port = free_port()
         self.web_ports = {"master": free_port(), "thrift": free_port()}
         self._operator: subprocess.Popen[str] | None = None
 
@@ -149,7 +150,7 @@ class LoopbackHbase:
             replication=1,
             servers=2,
             hbase=Hbase(session_timeout_ms=120_000),  # a busy machine must not end the sessions
-            master=HbaseMaster(port=0, http_port=self.web_ports["master"], balancer_period_ms=3_600_000),
+            master=HbaseMaster(port=self.master_port, http_port=self.web_ports["master"], balancer_period_ms=3_600_000),
             regionserver=HbaseRegionserver(port=0, http_port=-1),
             thrift=HbaseThrift(port=self.gateway[1], http_port=self.web_ports["thrift"]),
         )

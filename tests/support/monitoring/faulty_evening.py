@@ -145,12 +145,13 @@ class FaultyEvening(Evening):
             if shipper.config.parent.name == node.name:
                 ports = {"collector": collector.settings.metrics_port, "shipper": shipper.metrics_port}
         requests = {
-            page: ("127.0.0.1", ports[page.group], f"GET {page.path} HTTP/1.0\r\n\r\n", ANSWER_S, page.delay_s)
+            page: ("127.0.0.1", ports[page.group], f"GET {page.path} HTTP/1.0\r\n\r\n", ANSWER_S)
             for page in pages
             if page.group in ports
         }
         answers = probe.exchange_all(requests)
-        bodies = {page: answer.partition("\r\n\r\n")[2] for page, answer in answers.items() if answer}
+        found = {page: answer for page, answer in answers.items() if answer and answer.split()[1] == "200"}
+        bodies = {page: answer.partition("\r\n\r\n")[2] for page, answer in found.items()}
         return Health(node, pages=bodies) if bodies else Health(node, SILENT)
 
 

@@ -75,6 +75,7 @@ class Cluster:
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch, capsys, no_local_hosts):
+    monkeypatch.setattr(vote_flow, "pause", lambda _: None)
     file = tmp_path / "check.yml"
     file.write_text(TOPOLOGY)
     cluster, topology = Cluster(file, capsys), load(str(file))

@@ -94,8 +94,8 @@ def test_status_answers_before_a_late_login_ends_but_exits_by_it(logins, monkeyp
 def test_a_port_that_is_open_but_never_answers_differs_from_a_closed_one():
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = server.getsockname()
-        assert answers.exchange(*address, "PING", 0.05, 0) is None
-    assert answers.exchange(*address, "PING", 60, 0) == ""
+        assert answers.exchange(*address, "PING", 0.05) is None
+    assert answers.exchange(*address, "PING", 60) == ""
 
 
 @pytest.mark.parametrize("meanwhile", [None, urgency.relax], ids=["alone", "after another thread has noticed it"])

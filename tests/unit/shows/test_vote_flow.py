@@ -139,3 +139,19 @@ def test_votes_are_not_counted_if_more_than_one_in_twenty_is_faulty(counted, fau
     step = judge(collector_1={"pages": pages}, collector_2={"pages": pages})["counted"]
     is_named = step.detail.startswith("poll final of quiz: ") and "because the choice" in step.detail
     assert (step.state, is_named) == (state, state != "idle")
+
+
+@pytest.mark.parametrize(("earlier_s", "looks"), [(998, 1), (1000, 2), (None, 2)])
+def test_a_node_is_examined_again_only_without_a_page_that_is_earlier(monkeypatch, earlier_s, looks):
+    def page(at_s):
+        return f"primetime_collector_report_timestamp_seconds {at_s}\nprimetime_collector_events_total {at_s * 5}\n"
+
+    def examine():
+        now_s = next(clock)
+        earlier = {vote_flow.BEFORE: page(earlier_s)} if earlier_s else {}
+        return Health(NodeSpec("edge-1", ("collector",), 256), pages={**earlier, vote_flow.AFTER: page(now_s)})
+
+    clock = iter([1000, 1002][:looks])
+    monkeypatch.setattr(vote_flow, "pause", lambda _: None)
+    step = vote_flow.judge([vote_flow.with_two_readings(examine)], ["collector"])["accepted"]
+    assert (step.detail, list(clock)) == ("10 events in 2 s; 1 ready collector", [])

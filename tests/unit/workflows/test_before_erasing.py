@@ -13,7 +13,7 @@ from primetime.core.messages.progress import SILENT
 from primetime.core.records.verdict import Verdict
 from primetime.data.storage.tables import digests, erasures, forgotten
 from primetime.inventory.records import guard_record
-from primetime.maintenance.snapshots import Snapshot
+from primetime.maintenance.snapshot_list import Snapshot
 from primetime.shows.erasure import erasure_records, forget_viewer
 from primetime.topology import load
 from primetime.workflows.data import delete_shows, erasure, forget, snapshot
@@ -134,7 +134,8 @@ def test_counts_and_marks_are_written_while_the_events_still_tell_what_they_are(
 @pytest.fixture
 def snapshots(steps: Steps) -> Mock:
     now = datetime.now(UTC)
-    snapshots = Mock(list=lambda: [Snapshot("first", now, now)])
+    snapshots = Mock()
+    steps.replace(snapshot.snapshot_list, "read_on_hosts", [Snapshot("first", now, now)])
     steps.replace(snapshot, "snapshots_of", snapshots)
     steps.replace(snapshot, "keeping_erasures", MagicMock())
     return snapshots

@@ -75,7 +75,7 @@ def test_a_freeze_counts_only_for_the_groups_of_the_action(monkeypatch, groups, 
 )
 def test_three_running_collectors_are_asked_once_for_the_last_vote(monkeypatch, votes, voted_s, is_on_air):
     def examine(_, node, pages):
-        asked.append((node.name, [page.delay_s for page in pages]))
+        asked.append((node.name, [page.path for page in pages]))
         samples = {"report_timestamp_seconds": 10_000, f"open_poll_votes{poll}": votes}
         if voted_s is not None:  # a collector of 0.12.0 lacks it
             samples[f"last_vote_timestamp_seconds{poll}"] = voted_s
@@ -86,7 +86,7 @@ def test_three_running_collectors_are_asked_once_for_the_last_vote(monkeypatch, 
     locate(monkeypatch, FIXED, missing=["edge-1"], down=["edge-2"])
     monkeypatch.setattr(service_health, "examine", examine)
     assert list(read(FIXED).polls) == ["poll final of quiz"] * is_on_air
-    assert sorted(asked) == [("edge-3", [0]), ("edge-4", [0]), ("edge-5", [0])]
+    assert sorted(asked) == [(f"edge-{number}", ["/metrics"]) for number in (3, 4, 5)]
 
 
 @pytest.mark.parametrize(

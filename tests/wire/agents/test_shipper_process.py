@@ -10,7 +10,11 @@ from pathlib import Path
 
 import pytest
 import redis
+import requests
 
+from bench.ports import free_port
+from primetime.core.parsing import metrics_text
+from primetime.shows.flow import poll_gains
 from primetime.shows.ledger.segment_status import reconcile_segments
 from primetime.shows.ledger.spool_survey import SurveyedSpool
 from tests.support.servers.collector_server import kill_group
@@ -183,6 +187,17 @@ def test_a_spool_has_one_shipper(shipper: Shipper) -> None:
     assert second.wait(TIMEOUT_S) == 1
     assert second.stdout
     assert "another shipper is at work here" in second.stdout.read()
+
+
+def test_an_earlier_page_of_metrics_is_far_enough_behind_for_a_rate(shipper: Shipper) -> None:
+    def read_page(path):
+        answer = requests.get(f"http://127.0.0.1:{shipper.metrics_port}{path}", timeout=TIMEOUT_S)
+        return metrics_text.read(answer.text) if answer.ok else {}
+
+    shipper.metrics_port = free_port()
+    shipper.start()
+    wait_for(lambda: (shipper.run / "earlier.json").exists())
+    assert poll_gains.are_apart((read_page("/metrics?earlier"), read_page("/metrics")))
 
 
 def test_the_status_has_the_lag_of_each_sink(shipper: Shipper) -> None:

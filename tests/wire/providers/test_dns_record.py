@@ -167,10 +167,10 @@ def test_down_removes_nothing_if_it_may_not_read_the_records(zones: Zones, monke
     zones.create("example.org")
     up(NAMED)
 
-    def refuse(self: Any, asked: dict[str, Any]) -> None:
-        raise PermissionMissing(Refusal("AccessDenied", "no", f"route53:{asked['Action']}", 403))
+    def refuse(self: Any, action: str, *_: Any, **__: Any) -> None:
+        raise PermissionMissing(Refusal("AccessDenied", "no", f"route53:{action}", 403))
 
-    monkeypatch.setattr(Route53Connection, "send", refuse)
+    monkeypatch.setattr(Route53Connection, "_perform", refuse)
     with pytest.raises(PermissionMissing, match="route53:ListHostedZones"):
         down()
     assert address()

@@ -4,6 +4,7 @@ import http.client
 import os
 import signal
 import time
+from contextlib import closing
 from dataclasses import replace
 
 from primetime.agents.shipper.poll_publisher import answer_line
@@ -21,10 +22,10 @@ from tests.support.shipping import event as shipped
 from tests.support.waiting import wait_for
 
 
-def read_samples(server: Server, within_s: float = TIMEOUT_S) -> dict[str, float]:
+def read_samples(server: Server, within_s: float = TIMEOUT_S, path: str = "/metrics") -> dict[str, float]:
     """Every sample, by its name without the common beginning."""
     connection = http.client.HTTPConnection("127.0.0.1", server.settings.metrics_port, timeout=within_s)
-    connection.request("GET", "/metrics")
+    connection.request("GET", path)
     answer = connection.getresponse()
     found = read(answer.read().decode())
     connection.close()
@@ -258,3 +259,21 @@ def test_refusals_are_counted_for_declared_shows_and_open_polls_without_the_own_
         }
         wait_for(lambda: read_samples(server).get("spool_bytes", 0) >= 2 << 20, "two segments are reserved")
         assert read_samples(server)["spool_sealed_bytes"] < 100_000
+
+
+def test_the_earlier_page_is_far_enough_behind_for_a_rate() -> None:
+    def read_both():
+        pages = [read_samples(server, path=path) for path in ("/metrics?earlier", "/metrics")]
+        return tuple({f"primetime_collector_{name}": value for name, value in page.items()} for page in pages)
+
+    def has_earlier_page():
+        connection = http.client.HTTPConnection("127.0.0.1", server.settings.metrics_port, timeout=TIMEOUT_S)
+        with closing(connection):
+            connection.request("GET", "/metrics?earlier")
+            return connection.getresponse().status == 200
+
+    with collector(workers=1) as server:
+        wait_for(has_earlier_page, "an earlier page")
+        assert server.post([event()]).status == 204
+        assert poll_gains.are_apart(read_both())
+        wait_for(lambda: read_both()[0]["primetime_collector_events_total"] == 1, "the event on the earlier page")

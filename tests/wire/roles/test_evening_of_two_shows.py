@@ -50,11 +50,10 @@ def run_own_checks(evening):
 def read_status(evening):
     """The lines of `status` about votes."""
     nodes = [Health(node, pages={}) for node in evening.topology.in_group("collector")]
-    for pages in ((vote_flow.BEFORE, vote_flow.SHIPPER), (vote_flow.AFTER, vote_flow.SHIPPER_AFTER)):
-        time.sleep(pages[0].delay_s)
-        for node, server, shipper in zip(nodes, evening.collectors, evening.shippers, strict=True):
-            for page, port in zip(pages, (server.settings.metrics_port, shipper.metrics_port), strict=True):
-                node.pages[page] = requests.get(f"http://127.0.0.1:{port}/metrics", timeout=60).text
+    for node, server, shipper in zip(nodes, evening.collectors, evening.shippers, strict=True):
+        ports = {"collector": server.settings.metrics_port, "shipper": shipper.metrics_port}
+        for page in vote_flow.READINGS:
+            node.pages[page] = requests.get(f"http://127.0.0.1:{ports[page.group]}{page.path}", timeout=60).text
     steps = vote_flow.judge(nodes, evening.topology.all_groups())
     lines = [f"votes {name}: {state} ({detail})" for name, (state, detail) in steps.items()]
     print(text := "\n".join(lines + [poll.describe() for poll in vote_flow.open_polls(nodes)]))

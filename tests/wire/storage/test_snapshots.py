@@ -13,8 +13,8 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
-from primetime.data.storage.hbase import Hbase, admin
-from primetime.maintenance import compaction
+from primetime.data.storage.hbase import Hbase, admin, rpc
+from primetime.maintenance import compaction, snapshot_list
 from primetime.maintenance.snapshots import Snapshots
 from tests.support.hbase.loopback import LoopbackHbase
 from tests.support.hbase.tools import PAGE
@@ -39,6 +39,11 @@ def run(real_hbase: LoopbackHbase) -> Callable[..., str]:
     return run
 
 
+def listed(hbase):
+    with closing(rpc.Connection("127.0.0.1", hbase.master_port, 60, "hbase", service=rpc.MASTER)) as master:
+        return snapshot_list.read(master)
+
+
 def put(hbase: LoopbackHbase, row: bytes) -> None:
     with closing(Hbase(*hbase.gateway)) as client:
         for table in TABLES:
@@ -55,7 +60,7 @@ def test_tables_return_to_a_snapshot_and_erasures_never_do(real_hbase: LoopbackH
     put(real_hbase, b"1")
     run("scheduled", "3")
     run("scheduled", "3")  # as on a second master
-    [first] = snapshots.list()
+    [first] = listed(real_hbase)
     assert first.expires - first.taken == timedelta(days=3)
     put(real_hbase, b"2")
     real_hbase.operate("split", "events", b"2")
@@ -78,7 +83,7 @@ def test_tables_return_to_a_snapshot_and_erasures_never_do(real_hbase: LoopbackH
     }
 
     snapshots.delete(first.name)
-    names = [each.name for each in snapshots.list()]
+    names = [each.name for each in listed(real_hbase)]
     assert second in names and first.name not in names
 
 

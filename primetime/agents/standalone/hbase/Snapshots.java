@@ -28,7 +28,6 @@ import org.apache.hadoop.hbase.util.CommonFSUtils;
  * Snapshots of primetime's tables. Java runs this file without a build.
  *
  * <pre>
- * list                 prints "snapshot NAME TAKEN_MS KEPT_S" for each
  * take DAYS            takes one that HBase keeps for DAYS, and prints "taken NAME"
  * scheduled DAYS       the same, unless another master has just taken one
  * restore NAME DAYS    takes one, prints "taken NAME", and returns the tables to NAME; can be repeated
@@ -62,7 +61,6 @@ public class Snapshots {
     try (Connection connection = ConnectionFactory.createConnection(configuration)) {
       Snapshots snapshots = new Snapshots(connection);
       switch (args[0]) {
-        case "list" -> snapshots.list();
         case "take" -> snapshots.take(Integer.parseInt(args[1]));
         case "scheduled" -> snapshots.takeUnlessRecent(Integer.parseInt(args[1]));
         case "restore" -> snapshots.restore(args[1], Integer.parseInt(args[2]));
@@ -74,13 +72,6 @@ public class Snapshots {
       System.exit(1);
     }
     System.exit(0);
-  }
-
-  void list() throws IOException {
-    for (SnapshotDescription snapshot : snapshotsOf(EVENTS)) {
-      String name = snapshot.getName().substring(PREFIX.length(), snapshot.getName().length() - EVENTS.length() - 1);
-      System.out.println("snapshot " + name + " " + snapshot.getCreationTime() + " " + snapshot.getTtl());
-    }
   }
 
   void takeUnlessRecent(int days) throws IOException {

@@ -1,4 +1,4 @@
-"""A connection to a RegionServer in HBase's own RPC, with one call at a time.
+"""A connection to a RegionServer or master in HBase's own RPC, with one call at a time.
 
 The client sends a preamble, and a header with its user and the encoding of cells. Each call then has a length, a
 header, a message and a cell block (hbase.apache.org/book, "RPC"). Field numbers are those of HBase 2.6's RPC.proto.
@@ -20,6 +20,7 @@ from primetime.data.storage.protobuf import delimited, field, fields, messages, 
 CONNECT_S = 5  # a server in the same network accepts at once, or is down
 CLIENT = b"ClientService"
 ADMIN = b"AdminService"
+MASTER = b"MasterService"
 _PREAMBLE = b"HBas\x00\x50"  # version 0, authentication "simple": the server does not verify the user
 _CELL_CODEC = b"org.apache.hadoop.hbase.codec.KeyValueCodec"
 _MAX_RESPONSE_BYTES = 64 * 1024 * 1024  # a longer response is not from HBase
@@ -42,12 +43,19 @@ class Connection:
     """
 
     def __init__(
-        self, host: str, port: int, timeout_s: float, user: str, connect_s: float = CONNECT_S, service: bytes = CLIENT
+        self,
+        host: str,
+        port: int,
+        timeout_s: float,
+        user: str,
+        connect_s: float = CONNECT_S,
+        service: bytes = CLIENT,
+        connected: socket.socket | None = None,
     ) -> None:
         self._call = 0  # the number of the last call that was sent
         self._received = 0  # the number of the last call that has its response
         self._timeout_ms = int(stretch(timeout_s) * 1000)
-        self._sock = connections.connect((host, port), stretch(min(connect_s, timeout_s)))
+        self._sock = connected or connections.connect((host, port), stretch(min(connect_s, timeout_s)))
         self._sock.settimeout(stretch(timeout_s))
         header = field(1, field(1, user.encode())) + field(2, service) + field(3, _CELL_CODEC)
         self._sock.sendall(_PREAMBLE + _length.pack(len(header)) + header)

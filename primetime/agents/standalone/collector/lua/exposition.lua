@@ -1,6 +1,7 @@
 -- Managed by primetime (roles/collector); edits are lost
 -- GET /metrics, on its own port, in Prometheus' text format. Serves the values that counters.lua and lookout.lua put in
 -- shared memory, and nginx's connection counts. Never waits for a disk. docs/metrics.md describes the metrics.
+-- GET /metrics?earlier has the page of about two seconds ago, so that `status` gets rates without waiting.
 
 local ffi = require "ffi"
 local answer = require "collector.answer"
@@ -19,8 +20,11 @@ extern volatile uintptr_t *ngx_stat_accepted, *ngx_stat_handled, *ngx_stat_readi
 
 local PREFIX = "primetime_collector_"
 local TYPE = "text/plain; version=0.0.4"
+local KEEP_EVERY_S, KEPT_PAGES = 1, 3
+local EARLIER_S = 1.5 -- at least
 
 local shared = ngx.shared.counters
+local kept = {} -- { at_s, text }, the newest first
 
 local M = {}
 
@@ -192,9 +196,7 @@ local function tokens(lines)
     end
 end
 
-function M.get()
-    local method = ngx.req.get_method()
-    if method ~= "GET" and method ~= "HEAD" then return answer.wrong_method("GET, HEAD") end
+local function render()
     counters.tell()
     local lines = {}
     one(lines, "ready", "gauge", "1 when every worker takes traffic.", ready())
@@ -212,7 +214,30 @@ function M.get()
     spool(lines)
     connections(lines)
     if config.tokens ~= "off" then tokens(lines) end
-    local text = table.concat(lines, "\n") .. "\n"
+    return table.concat(lines, "\n") .. "\n"
+end
+
+local function keep(premature)
+    if premature then return end
+    table.insert(kept, 1, { at_s = ngx.now(), text = render() })
+    kept[KEPT_PAGES + 1] = nil
+end
+
+local function earlier()
+    for _, page in ipairs(kept) do
+        if ngx.now() - page.at_s >= EARLIER_S then return page.text end
+    end
+end
+
+function M.start()
+    assert(ngx.timer.every(KEEP_EVERY_S, keep))
+end
+
+function M.get()
+    local method = ngx.req.get_method()
+    if method ~= "GET" and method ~= "HEAD" then return answer.wrong_method("GET, HEAD") end
+    local text = (ngx.var.args == "earlier" and earlier or render)()
+    if not text then return ngx.exit(ngx.HTTP_NOT_FOUND) end
     ngx.header["Content-Type"] = TYPE
     ngx.header["Content-Length"] = #text
     ngx.print(text)

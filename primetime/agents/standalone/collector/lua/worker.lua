@@ -5,6 +5,7 @@
 local batch = require "collector.batch"
 local committer = require "collector.committer"
 local counters = require "collector.counters"
+local exposition = require "collector.exposition"
 local keeper = require "collector.keeper"
 local lookout = require "collector.lookout"
 local polls = require "collector.polls"
@@ -39,6 +40,7 @@ function M.start()
     assert(ngx.timer.at(0, function() committer.run() end))
     assert(ngx.timer.at(NEVER_S, see_off))
     assert(ngx.timer.every(counters.EVERY_S, tell))
+    exposition.start()
     lookout.start()
     polls.start()
     reading.start()
