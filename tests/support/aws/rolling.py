@@ -1,5 +1,6 @@
 """Simulates the members of a scaling group during a roll."""
 
+import threading
 from dataclasses import dataclass, field
 from types import SimpleNamespace
 from typing import Any
@@ -29,8 +30,13 @@ class SimulatedGroup:
     least: int = 99  # the fewest that served at any time
     progress_lines: list[str] = field(default_factory=list)
     asked: int = 0
+    _turning: threading.RLock = field(default_factory=threading.RLock)
 
     def turn(self, seconds: float = 0) -> None:
+        with self._turning:  # several threads may wait at once
+            self._turn()
+
+    def _turn(self) -> None:
         self.asked += 1
         assert self.asked < 100, "it waits for what will not come"
         self.least = min(self.least, len(self.serving()))
