@@ -247,11 +247,9 @@ def close(config: str, node: str) -> None:
     _close_matching(login_folders.host_prefix(config, node))
 
 
-def close_cluster(folder: Path) -> None:
-    """End the logins of the cluster whose ssh configurations are in this folder, also this process's later ones."""
-    prefix = login_folders.cluster_prefix(folder)
-    _close_matching(prefix)
-    atexit.register(_close_matching, prefix)
+def close_cluster_at_exit(folder: Path) -> None:
+    """End the logins of the cluster whose ssh configurations are in this folder, after the history is written."""
+    atexit.register(_close_matching, login_folders.cluster_prefix(folder))
 
 
 def _close_matching(prefix: str) -> None:

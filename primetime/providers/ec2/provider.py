@@ -322,7 +322,7 @@ class Ec2Provider(Provider):
         guarded = self._guarded_groups()
         dns = _dns_names(topology)
         up_down.down(self.services, topology.name, reporter.progress, options.leave_spools, guarded, dns)
-        logins.close_cluster(state_folder(topology))
+        logins.close_cluster_at_exit(state_folder(topology))
         return Deleted()
 
     def _guarded_groups(self) -> list[str]:

@@ -155,7 +155,7 @@ class ServersProvider(DriverProvider):
         if options.purge:
             self._save_backup_key(reporter)
         deleted = self._release(servers, None, options.purge, reporter)
-        logins.close_cluster(folder_of(self.topology.name))
+        logins.close_cluster_at_exit(folder_of(self.topology.name))
         return deleted
 
     def remove_nodes(self, nodes: Sequence[str], options: DownOptions, reporter: Reporter) -> Deleted:

@@ -19,7 +19,6 @@ from primetime.converge.facts.fast_ssh import LOGIN_ATTEMPTS, FastSSH
 from primetime.core import ssh
 from primetime.core.paths import child_environment
 from primetime.core.ssh import login_folders
-from primetime.core.ssh import logins as ssh_logins
 from primetime.core.ssh import proxy as ssh_proxy
 from primetime.core.ssh.config import Host, host_key, write_config
 from primetime.core.ssh.forward import SocketForward, is_prohibited
@@ -30,10 +29,12 @@ pytestmark = pytest.mark.needs("ssh")
 
 NODE = "store-1"
 PROGRAM = """
-import os, sys
+import os, pathlib, sys
 from primetime.core import ssh
 from primetime.core.ssh import forward as ssh_forward, logins
 logins.IDLE_S = int(os.environ.get("IDLE_S", logins.IDLE_S))
+if "DELETES" in os.environ:
+    logins.close_cluster_at_exit(pathlib.Path(sys.argv[1]).parent)
 if "LOCKS" in os.environ:
     logins.use_only_new()
 os.open(os.environ.get("TERMINAL", os.devnull), os.O_RDWR)  # a new session takes the first terminal that it opens
@@ -178,7 +179,7 @@ def test_a_folder_that_others_can_write_is_not_trusted(servers):
 def test_no_login_outlives_its_cluster(servers):
     folder = Path(run_program(servers.config)[0]).parents[1]
     ssh.run(str(servers.config), "redis-1", "true")
-    ssh_logins.close_cluster(servers.folder)
+    assert run_program(servers.config, DELETES="")[1] == ""
     wait_for(lambda: not servers.is_connected(), "the end of all connections")
     assert not folder.exists()
 
