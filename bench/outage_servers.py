@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -29,6 +29,7 @@ from bench.slow_link import Link
 from primetime.core.files import write_text
 from primetime.core.hosts import host_knowledge
 from primetime.core.paths import HOME_VARIABLE, REPO
+from primetime.core.ssh import login_folders
 from primetime.core.terminal.console import table
 from primetime.drivers.nspawn.driver import NspawnNodeDriver
 from primetime.drivers.nspawn.state import Network
@@ -46,7 +47,10 @@ OPEN, CLOSE, RESULT, STATUS, SSH = "poll open", "poll close", "poll result", "st
 # Command → a part of its answer. Others come between closing and result, which would wait for the last commits.
 ANSWERS = {OPEN: "choices: ", CLOSE: " until ", STATUS: '"votes"', "plan": "no changes", SSH: "", RESULT: "final: "}
 PLAIN, DESK_OPEN, DESK_CLOSE = "plain ssh HOST true", "desk: open", "desk: close"
+FIRST = "{}, as the first command"
 IN_PLAIN_LOGINS = {OPEN: 2, CLOSE: 2, DESK_OPEN: 1, DESK_CLOSE: 1, STATUS: 3}  # the goals
+IN_PLAIN_LOGINS |= {FIRST.format(OPEN): 3.5, FIRST.format(CLOSE): 3.5}
+ROUND_TRIPS = {OPEN: 12, CLOSE: 12, RESULT: 25}
 BESIDE_SSH_ROUNDS = 5
 DESK_POLLS = [f"desk{number}" for number in range(BESIDE_SSH_ROUNDS)]
 
@@ -83,15 +87,17 @@ class Servers:
         self._polls = (f"vote-{number:06}" for number in itertools.count())
         self._sessions = side.file.with_suffix(".bin") / "sessions"
 
-    def run_round(self, names: Collection[str] = ANSWERS) -> dict[str, Run]:
-        """Run these commands for a new poll. Exits if an answer is wrong."""
+    def run_round(self, names: Collection[str] = ANSWERS, *, is_first: bool = False) -> dict[str, Run]:
+        """Run these commands for a new poll, with `is_first` each without a login. Exits if an answer is wrong."""
         topology, poll, runs = load(str(self.side.file)), next(self._polls), {}
         show = series.rehearsal_show(topology)
         options = {OPEN: [show, poll], CLOSE: [show, poll], RESULT: [show, poll, "--wait"], STATUS: ["--json"]}
         options[SSH] = ["redis-1", "-t", str(self.side.file), "--", "true"]
         for name in (name for name in ANSWERS if name in names):
             wait_until_quiet()
-            self.link.disconnect()
+            if is_first:
+                self.link.disconnect()
+            _age_logins()
             write_text(self._sessions, "")
             words = [*name.split(), *options.get(name, ())]
             timing = time_command(self.side.code, self.side.file, words, self._limit_s, ANSWERS[name])
@@ -136,7 +142,7 @@ class Servers:
         self._sessions.parent.mkdir(exist_ok=True)
         write_text(self._sessions.with_name("ssh"), script, mode=0o755)
         with patch.dict(os.environ, PATH=f"{self._sessions.parent}:{os.environ['PATH']}"):
-            return self.run_round()
+            return self.run_round(is_first=True)
 
     def slow_round(self) -> dict[str, Run]:
         with patch.object(self.link, "round_trip_s", SLOW_ROUND_TRIP_S):
@@ -149,6 +155,13 @@ class Servers:
     def time_status_without(self, host: str) -> float:
         with suspended(f"primetime/{self.side.network}-racks/{host}"):
             return self.run_round((STATUS,))[STATUS].timing.seconds
+
+
+def _age_logins() -> None:
+    """As after a pause between two commands, so that each kept login must first answer."""
+    for folder in login_folders.find(login_folders.PREFIX):
+        with suppress(OSError):
+            os.utime(folder / login_folders.SOCKET, (0, 0))
 
 
 @contextmanager
@@ -201,9 +214,9 @@ def measure(clusters: Sequence[Servers]) -> Iterator[Row]:
     for name, values in seconds.items():
         yield Row(f"{name}: seconds", values, 1, is_ratio=True)
     slow = [cluster.slow_round() for cluster in clusters]
-    for name in (CLOSE, RESULT):
+    for name, goal in ROUND_TRIPS.items():
         trips = [round(delay_s / (SLOW_ROUND_TRIP_S - ROUND_TRIP_S)) for delay_s in delays(name, slow)]
-        yield Row(f"{name}: round trips until the answer", trips, 25)
+        yield Row(f"{name}: round trips until the answer", trips, goal)
     frozen = [cluster.frozen_round() for cluster in clusters]
     for name in (OPEN, CLOSE, RESULT, SSH):
         yield Row(f"{name}: seconds that a frozen {FROZEN} adds", delays(name, frozen), 1)
@@ -217,6 +230,8 @@ def compare_with_ssh(cluster: Servers) -> bool:
     timings: dict[str, list[Timing]] = {name: [] for name in (PLAIN, *IN_PLAIN_LOGINS)}
     for _ in range(BESIDE_SSH_ROUNDS):
         timings[PLAIN].append(cluster.time_plain_ssh())
+        for name, run in cluster.run_round((OPEN, CLOSE), is_first=True).items():
+            timings[FIRST.format(name)].append(run.timing)
         for name, run in cluster.run_round((OPEN, CLOSE, STATUS)).items():
             timings[name].append(run.timing)
     for name, timing in cluster.time_desk():

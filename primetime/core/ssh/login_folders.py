@@ -17,14 +17,16 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-SOCKET, LOG = "socket", "log"
+PREFIX = "primetime-"
+SOCKET = "socket"
+LOG = "log"
 MAX_TEMP_BYTES = 32  # a socket's path has at most 104 bytes on macOS, and ssh appends 17 while it creates one
 END_S = 2
 
 
 def cluster_prefix(folder: Path) -> str:
     """For the cluster whose ssh configurations are in this folder."""
-    return f"primetime-{digest(str(folder), 6)}"
+    return PREFIX + digest(str(folder), 6)
 
 
 def host_prefix(config: str, node: str) -> str:

@@ -137,7 +137,8 @@ def test_web_hosts_follow_a_moved_show(season):
         season.show_in(minutes)
         season.up()
         sizes.append(season.console.list_auto_scale_groups(["season-web"])[0].desired)
-    assert sizes == [1, 4, 1] and season.plan() == []
+    assert sizes == [1, 6, 1]  # 180 phones a second need three hosts, in each of two zones
+    assert season.plan() == []
 
 
 @pytest.mark.release
