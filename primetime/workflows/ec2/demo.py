@@ -121,7 +121,7 @@ def extend(region: str | None, name: str | None, lifetime_s: float) -> CloudDemo
     expires = (datetime.now(UTC) + _lifetime(lifetime_s)).replace(microsecond=0)
     if not (demo.group and demo.instances):
         raise PrimetimeError(f"{demo.name} has no instance", hint="start a new demo")
-    if expires > (latest := datetime.fromisoformat(demo.group.extra["CreatedTime"]) + MAX_LIFETIME):
+    if expires > (latest := demo.group.extra["CreatedTime"] + MAX_LIFETIME):
         raise UsageError(f"{demo.name} cannot run beyond {latest:%Y-%m-%d %H:%M} UTC", hint="start a new demo then")
     resources.set_end(services, demo, expires)
     return CloudDemo(demo.name, demo.by, "running", expires)
