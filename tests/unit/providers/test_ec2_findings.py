@@ -9,6 +9,7 @@ import pytest
 
 from primetime.core.errors import NotAsDeclared
 from primetime.drivers.aws.ebs_volumes import Volume
+from primetime.drivers.aws.iam import Account, IamDriver
 from primetime.drivers.aws.tags import KEPT, SHIPPED
 from primetime.providers.ec2.losses import find_losses
 from primetime.providers.ec2.planning.plan import Plan, plan
@@ -20,6 +21,7 @@ from primetime.providers.ec2.scaling import orphaned_spools
 from primetime.topology import Topology
 from tests.support.aws.answers import Answers, services
 from tests.support.aws.topologies import NOW, topology
+from tests.support.aws.wire import Wire
 from tests.support.edited_topologies import REMOVED, with_value
 
 EVENING = topology()
@@ -185,6 +187,18 @@ def test_a_plan_tells_certain_refusals_from_warnings(monkeypatch: pytest.MonkeyP
     assert has_line(lines, "will refuse", "5 of 5 networks")
     assert has_line(lines, "warning", "m6i.large", "4096", "cache", "8192")
     assert has_line(lines, "warning", "eu-central-1b", "c6i.large", "collector")
+
+
+def test_the_permissions_of_a_topology_that_extends_a_longer_name_are_simulated() -> None:
+    """Its policy denies the action `*` on the other's resources, and botocore refuses to simulate that name."""
+    result = "<member><EvalActionName>ec2:CreateVpc</EvalActionName><EvalDecision>implicitDeny</EvalDecision></member>"
+    results = f"<EvaluationResults>{result}</EvaluationResults>"
+    answer = f"<R><SimulatePrincipalPolicyResult>{results}</SimulatePrincipalPolicyResult></R>"
+    iam = Wire(first=[(200, answer)] * 100).behind(IamDriver("key", "secret", region="eu-central-1"))
+    sts = SimpleNamespace(caller=Answers("arn:aws:iam::123456789012:user/ops"))
+    aws = services(iam=iam, sts=sts, account=Account("123456789012", "aws"))
+    [(_, warning)] = refusals._check_permissions(aws, replace(EVENING, extends=("evening-live",)))
+    assert "lack permissions (ec2:CreateVpc)" in warning
 
 
 FREE = Volume("vol-1", "a", "available", gb=20)
