@@ -266,7 +266,7 @@ def test_a_server_that_is_no_longer_declared_is_named_and_released_alone(operato
 
 def test_commands_go_on_without_a_server_that_does_not_answer(operator: Operator) -> None:
     cli = operator.declare()
-    assert cli.json("up", "--yes")["changed"] == 1
+    assert cli.json("up", "--accept", "disturbed-services")["changed"] == 1
     operator.company.console(FIRST, STOP_SSHD)
     try:
         result = cli.json("converge", check=False)

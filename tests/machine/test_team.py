@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from primetime.core.ssh import logins
 from primetime.drivers.ssh.history import JOB_FOLDER
 from primetime.drivers.ssh.on_server import STATE
 from tests.support.hosts.company_servers import FIRST, GATE, SECOND, STOP_SSHD, Company, company
@@ -53,9 +54,8 @@ class Team:
         self.declare(person, first=self.first.key, second=self.second.key)
 
     def can_log_in(self, person: Person) -> bool:
-        """With a new connection, since a shared one outlives its key."""
-        for control in (person.folder / "home" / "servers" / NAME).glob("?" * 12):
-            control.unlink()
+        """With new logins, since a kept one outlives its key."""
+        logins.close_cluster(person.folder / "home" / "servers" / NAME)
         process = person.start("exec", "--", "true")
         process.communicate()
         return process.returncode == 0
