@@ -45,7 +45,8 @@ class Image(Kind):
             marks = untagged(each.get("Tags"))
             values = {"group": marks[NAME], "base": marks.get(BASE, ""), "state": each["State"]}
             values["made"] = each.get("CreationDate") or ""
-            disks = [one["Ebs"]["SnapshotId"] for one in each.get("BlockDeviceMappings") or [] if one.get("Ebs")]
+            volumes = [mapping.get("Ebs", {}) for mapping in each.get("BlockDeviceMappings") or []]
+            disks = [volume["SnapshotId"] for volume in volumes if "SnapshotId" in volume]  # the key is optional
             name = f"{marks[NAME]}/{marks.get(BAKE, '')}"
             yield ExistingResource(self.name, name, each["ImageId"], values, extra=disks)
 
