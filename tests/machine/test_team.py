@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from primetime.core.ssh import logins
+from primetime.core.ssh import login_folders
 from primetime.drivers.ssh.history import JOB_FOLDER
 from primetime.drivers.ssh.on_server import STATE
 from tests.support.hosts.company_servers import FIRST, GATE, SECOND, STOP_SSHD, Company, company
@@ -55,7 +55,9 @@ class Team:
 
     def can_log_in(self, person: Person) -> bool:
         """With new logins, since a kept one outlives its key."""
-        logins.close_cluster(person.folder / "home" / "servers" / NAME)
+        prefix = login_folders.cluster_prefix(person.folder / "home" / "servers" / NAME)
+        for folder in login_folders.find(prefix):
+            login_folders.end(folder)
         process = person.start("exec", "--", "true")
         process.communicate()
         return process.returncode == 0
