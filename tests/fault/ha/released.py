@@ -39,6 +39,7 @@ MORE_GROUPS = {
 }
 SECRETS = {"backup_aws_keys": "cluster:password-of-the-bucket", "counter_key": "key-of-the-counter"}
 SETTINGS = {
+    "collector_certificate": "own",
     "hbase_regions_per_server": 2,  # a server's only region splits at 256 MB
     "hbase_region_mb": 4,  # so that regions split during the tests
     "logs_sender_files": {"shop": {"path": "/var/log/shop/*.log"}},
