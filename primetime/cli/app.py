@@ -198,5 +198,6 @@ def _logs(topology: Topology, arguments: argparse.Namespace, console: Console) -
 
 
 def _run(topology: Topology, arguments: argparse.Namespace, console: Console) -> int:
-    options = ["-t"] if os.isatty(0) else []
+    # Without a terminal, the host learns of Ctrl-C only from the end of the login. A shared one would stay open.
+    options = ["-t"] if os.isatty(0) else ["-S", "none"]
     return ssh.run_attached(command_in_release(topology, arguments.node, arguments.command, options))
