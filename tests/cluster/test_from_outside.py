@@ -1,6 +1,7 @@
 """Commands work from a control machine that reaches only ssh, as a laptop does on EC2."""
 
 import json
+import os
 import signal
 import socket
 import subprocess
@@ -13,10 +14,15 @@ import pytest
 
 from primetime.core import http_client
 from primetime.core.paths import REPO
+from primetime.core.ssh import login_folders
 from primetime.inventory.live import live
 from primetime.topology import load
 from tests.support.hosts.outside import outside
 from tests.support.waiting import wait_for
+
+
+def list_logins(scratch):
+    return {path.parent for path in scratch.glob(f"primetime-*/{login_folders.SOCKET}")}
 
 
 @pytest.fixture
@@ -24,13 +30,15 @@ def scratch():
     """Shorter than pytest's folders, so that the sockets are created in it."""
     with tempfile.TemporaryDirectory() as folder:
         yield Path(folder)
+        for login in list_logins(Path(folder)):
+            login_folders.end(login)
 
 
 @pytest.fixture
 def laptop(demo, scratch):
     with outside(demo.topology, scratch) as laptop:
         yield laptop
-    assert list(scratch.glob("primetime-*")) == []
+    assert set(scratch.glob("primetime-*")) == list_logins(scratch)
 
 
 def phone_ports(demo):
@@ -98,11 +106,14 @@ with connections.connect(where, 30):
 """
 
 
-def test_a_socket_is_private_and_disappears_with_a_killed_command(demo):
+def test_a_socket_is_private_and_disappears_with_the_login_of_a_killed_command(demo, scratch):
     command = [sys.executable, "-c", HOLD, demo.topology]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen(command, cwd=REPO, text=True, **pipes) as process:
+    environment = os.environ | {"TMPDIR": str(scratch)}
+    with subprocess.Popen(command, cwd=REPO, env=environment, text=True, **pipes) as process:
         path = Path(process.stdout.readline().strip())
-        assert path.is_socket() and path.parent.stat().st_mode & 0o077 == 0
+        login = path.parents[1]
+        assert path.is_socket() and login.stat().st_mode & 0o077 == 0
         process.kill()
-    wait_for(lambda: not path.parent.exists(), "the removal of the socket's folder")
+    subprocess.run(login_folders.control(login, "-O", "exit", "host"), check=True)  # as after ten idle minutes
+    wait_for(lambda: not login.exists(), "the removal of the socket's folder")

@@ -14,6 +14,8 @@ from libcloud.compute.base import Node
 from libcloud.compute.providers import get_driver
 
 import primetime.drivers  # noqa: F401  (registers the driver)
+from primetime.drivers.nspawn.ssh import close_login
+from primetime.drivers.nspawn.state import Network
 from tests.conftest import Cli
 
 pytestmark = pytest.mark.release
@@ -96,6 +98,7 @@ def test_the_next_run_makes_up_for_a_missed_restart(hosts: Cli) -> None:
 
 def test_a_host_that_refuses_ssh_is_named_and_a_dry_run_exits_1(hosts: Cli) -> None:
     hosts.ssh("cache-2", "systemctl", "stop", "ssh")
+    close_login(Network(NAME), "cache-2")  # it outlives the listener, and a dry run would use it
     try:
         done = hosts.run("converge", "--dry", "--json", check=False)
     finally:
