@@ -88,7 +88,5 @@ def test_converge_and_verify_report_a_host_s_full_disk(host: Cli) -> None:
     assert failure["operation"] == "Redis | Write redis.conf"
     assert failure["said"]
     assert {"node": "redis-1", "role": "base", "promise": "disks have free space"} in verified["failed"]
-    after_unfinished_write = [change["operation"] for change in host.json("converge")["changes"]]
-    assert after_unfinished_write == ["Redis | Restart Redis on its new configuration"]
-    assert host.json("converge")["changes"] == []
+    assert host.json("converge")["changes"] == []  # the failed write was put back, so no restart is due
     assert host.json("verify")["failed"] == []

@@ -47,7 +47,7 @@ PRINTS = {
     "use Ansible itself": r"edge-1 \| SUCCESS",
     "list the secrets": "redis_shipper",
     "set a secret": "changes? made",
-    "rotate the secrets": "(?s)rotated redis_shipper.*changes? made",
+    "rotate the secrets": "(?s)rotated redis_controller.*not rotated: redis_shipper, because a person.*changes? made",
     "see who changed what": "down --node edge-2",
     "find the log of your own run": "exit code 0 .* secret rotate",
     "delete the cluster": "nothing left behind",
