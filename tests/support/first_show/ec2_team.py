@@ -29,6 +29,8 @@ from tests.support.workstation import Workstation
 
 DOMAIN, BUCKET, CALLER = "show.test", "company-backups", "team"
 AUDIENCE = 2000
+_ENDPOINT = {"AWS_ENDPOINT_URL": f"http://{network.AWS}"}
+_LOGIN = {"AWS_ACCESS_KEY_ID": CALLER, "AWS_SECRET_ACCESS_KEY": "test"}
 _PACKAGES = "ci/run packages"
 _NEED_A_MIRROR = (_PACKAGES, "ci/run install")
 # The runner's own disk, so that apt does not change this machine.
@@ -53,18 +55,16 @@ class Team:
     ids: set[str] = field(default_factory=set)
 
     def __post_init__(self) -> None:
-        self.first, self.pipeline_key = self.workstation("first"), new_key(self.folder / "pipeline-key")
+        self.first = self.workstation("first")
+        self.first.exported |= _LOGIN
+        self.pipeline_key = new_key(self.folder / "pipeline-key")
         self.alerts_url = f"http://{network.AWS}:{self.channels.http_port}"
         self._export_policy = self.line("export iam-policy")
 
     def workstation(self, name: str) -> Workstation:
-        """A machine with the address in `controllers`, and credentials that have only the granted policy."""
-        login = {
-            "AWS_ENDPOINT_URL": f"http://{network.AWS}",
-            "AWS_ACCESS_KEY_ID": CALLER,
-            "AWS_SECRET_ACCESS_KEY": "test",
-        }
-        return Workstation(self.folder / name, steps.PROJECT, login, self.aws.laptop.enter(Path("/"), outside=True))
+        """A machine with the address in `controllers`, and without credentials."""
+        enter = self.aws.laptop.enter(Path("/"), outside=True)
+        return Workstation(self.folder / name, steps.PROJECT, dict(_ENDPOINT), enter)
 
     def line(self, beginning: str) -> str:
         """Take the first untyped command that begins with these words."""
@@ -105,7 +105,13 @@ class Team:
         self.aws.laptop.resolve({steps.SITE: network.BALANCER})
 
     def run_github_job(self, name: str) -> str:
-        """Run a job of the generated workflow on a new runner. Only artifacts pass from one job to the next."""
+        """Run a job of the generated workflow on a new runner. Only artifacts pass from one job to the next.
+
+        Each `run` step is typed as it stands. The runner installs primetime's last commit, so a checkout with edits
+        has another bundle than the one that the job applies.
+
+        Each `uses` step gets only its effect, because an action's code is on github.com and needs GitHub's services.
+        """
         [workflow] = self.first.project.glob(".github/workflows/*.yml")
         runner, output = self.workstation(f"runner{len(list(self.folder.glob('runner*')))}"), ""
         shutil.rmtree(runner.home / ".ssh")
@@ -113,7 +119,7 @@ class Team:
         given = runner.exported | {"GITHUB_STEP_SUMMARY": str(runner.home / "summary"), "GITHUB_RUN_ID": "1"}
         for step in yaml.safe_load(workflow.read_text())["jobs"][name]["steps"]:
             action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
-            if step.get("if") == "failure()":  # a step that fails ends the test
+            if step.get("if") == "failure()":  # GitHub skips it too, since no step has failed
                 continue
             artifact = self.folder / "artifacts" / inputs.get("name", "")
             if action == "actions/checkout":
@@ -124,7 +130,10 @@ class Team:
                 shutil.copytree(runner.project / inputs["path"], artifact)
             elif action == "actions/download-artifact":
                 shutil.copytree(artifact, runner.project / inputs["path"])
-            elif action != "aws-actions/configure-aws-credentials":  # the runner has the team's login
+            elif action == "aws-actions/configure-aws-credentials":
+                # Only GitHub issues the OpenID Connect token for the role, so the job gets a key with the same policy.
+                given |= {**_LOGIN, "AWS_REGION": inputs["aws-region"], "AWS_DEFAULT_REGION": inputs["aws-region"]}
+            else:
                 runner.exported = given | {variable: values[text] for variable, text in step.get("env", {}).items()}
                 output += run_step(runner, step["run"])
         return output
