@@ -113,8 +113,9 @@ def test_the_cost_comes_first_and_both_links_work_with_https(presenter: Presente
         presenter.open(f"{page}snapshot")
     assert "<html" in presenter.open(demo["vote"])
     poll = json.loads(presenter.open(f"{page}poll"))
-    vote = {"id": new_id(), "user": "phone-0123456789", "choice": poll["choices"][0], "pos_ms": poll["pos_ms"]}
-    presenter.open(f"{page}votes", json.dumps(vote))
+    data = {"poll": poll["poll"], "choice": poll["choices"][0]["choice"]}
+    vote = {"id": new_id(), "user": "phone-0123456789", "pos_ms": poll["pos_ms"], "data": data}
+    presenter.open(f"{page}events", json.dumps([vote]))
     assert presenter.aws.authority.refused == []
 
 
@@ -125,6 +126,8 @@ def test_ssh_is_closed_afterwards(presenter: Presenter) -> None:
         return not presenter.attempt("timeout", "10", "bash", "-c", f"</dev/tcp/{address}/{port}").returncode
 
     wait_for(lambda: connects(443) and not connects(22), "only ssh is closed", CLUSTER_S)
+    [instance] = presenter.aws.hosts
+    assert presenter.aws.shell(instance, "ss -Htn state established sport = :22") == "", "a login is still open"
 
 
 def test_the_instance_ends_itself_as_extended_and_a_failed_start_leaves_nothing_of_either(presenter: Presenter) -> None:

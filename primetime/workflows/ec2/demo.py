@@ -16,6 +16,7 @@ from primetime.core.guards.refusals import require_named
 from primetime.core.messages.progress import SILENT, Reporter
 from primetime.core.paths import home
 from primetime.core.records import identity
+from primetime.core.ssh import logins
 from primetime.drivers.aws.configuration import configured_region
 from primetime.providers.ec2.boot import base_images
 from primetime.providers.ec2.demo import instance, resources
@@ -99,8 +100,11 @@ def _start(services: Aws, launch: Launch, topology: Topology, tar: Path, options
         security_group, address = resources.create(services, launch, login.user_data(launch.expires), reporter.progress)
         reporter.progress(f"waiting for a login at {address}")
         config = login.wait(address)
-    with reporter.stage("demo"):
-        page = instance.install(config, address, tar, topology, options, reporter.progress)
+    try:
+        with reporter.stage("demo"):
+            page = instance.install(config, address, tar, topology, options, reporter.progress)
+    finally:
+        logins.close(config, instance.NODE)  # it would stay for later commands, which have no key to the instance
     resources.close_ssh(services, security_group)
     return page
 
