@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from primetime.core.ssh import logins
 from primetime.core.ssh.config import key_pair
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.boot import config_bundle
@@ -82,6 +83,7 @@ def test_only_listed_keys_log_in_until_the_list_is_removed(
 
         declare(first=first.key)
         assert first.json("converge")["changed"] == 1
+        logins.close_cluster(second.folder / "home" / "ec2" / NAME)  # in the place of ten idle minutes
         assert "Permission denied" in second.run("ssh", "cache-1", "--", "true", code=255)  # with the shared key too
 
         declare()
