@@ -1,5 +1,9 @@
 """A web host with the certificate's key in a simulated EC2: the app's limited role, and the PROXY protocol."""
 
+import shutil
+from pathlib import Path
+
+import botocore
 import pytest
 
 from tests.support.aws.moto_server import IMAGE, REGION
@@ -27,7 +31,8 @@ groups:
 USE_AWS = f"""\
 import glob, os, sys
 sys.path += glob.glob("/opt/primetime/worker-*")
-from primetime.drivers.aws import errors, sqs, ssm_parameters
+from primetime.drivers.aws import errors, regions, sqs, ssm_parameters
+regions.loader().search_paths.append("models")
 assert os.environ["AWS_EC2_METADATA_SERVICE_ENDPOINT"].startswith("http://127.0.0.1:")
 sqs.QueuesDriver().send(os.environ["QUEUE_RESIZE"], "a job")
 try:
@@ -42,6 +47,8 @@ def test_the_app_uses_its_queue_but_cannot_read_the_key(tmp_path, monkeypatch):
     (source := tmp_path / "page").mkdir()
     (source / "Procfile").write_text("web: python -m http.server $PORT\nworker: python -m http.server $PORT\n")
     (source / "use_aws.py").write_text(USE_AWS)
+    # The worker's bundle has only the models of the services that it calls.
+    shutil.copytree(Path(botocore.__file__).with_name("data") / "ssm", source / "models" / "ssm")
     write_certificate(tmp_path, PAGE)
     with simulated_ec2(NAME, "10.78.0.0/23", lambda name: 1024) as aws:
         monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
