@@ -24,6 +24,7 @@ from tests.support.hbase.gateway import GatewayServer
 from tests.support.simulated_ec2 import balancer, network
 from tests.support.simulated_ec2.cluster import Cluster
 from tests.support.simulated_ec2.instances import simulated_ec2
+from tests.support.slow_rehearsals import untimed
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.release
@@ -108,9 +109,10 @@ def test_generators_send_through_the_balancer_and_every_id_is_stored(
         monkeypatch.setattr(
             "primetime.workflows.shows.rehearse.hbase_of", lambda inventory: Hbase("127.0.0.1", gateway.port)
         )
-        assert rehearse.run(parser.parse_args(words), Console()) == 0
+        code = rehearse.run(parser.parse_args(words), Console())
     [folder] = runs(cluster.topology).iterdir()
     certificate = json.loads((folder / "certificate.json").read_text())
+    assert untimed(code, json.dumps(certificate)) == 0, certificate["verdict"]
     assert (certificate["acked"], certificate["missing"], len(gateway.events())) == (2000, 0, 2000)
     assert "2 instances of c6i.large" in (folder / rehearse.PAGE).read_text()
     assert len(cluster.aws.booted.keys() - before) == 2
