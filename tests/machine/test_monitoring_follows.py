@@ -103,7 +103,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         cli.run("scale", "collector", "1", "--during-show")
         cluster.wait_until(lambda: len(cluster.members()) == 1, lambda: f"nobody goes: {cluster.members()}")
         yield cluster
-        assert cli.json("down", "--yes", "--purge")["left"] == []
+        assert cli.json("down", "--yes", "--purge", "--during-show")["left"] == []
 
 
 def test_a_new_collector_resolves_the_alert_and_a_removed_one_raises_none(cluster: Cluster) -> None:
