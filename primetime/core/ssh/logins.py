@@ -14,8 +14,8 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from primetime.core.paths import program_beside
@@ -210,7 +210,7 @@ class SharedLogin:
 
 _logins: dict[tuple[str, str, str], SharedLogin] = {}  # by ssh configuration, host, and its lines there
 _locks: dict[str, threading.RLock] = {}
-_uses_kept = True
+_blocks_without_kept = 0
 
 
 def start(config: str, node: str, connect_s: int, options: Sequence[str] = ()) -> SharedLogin:
@@ -220,21 +220,27 @@ def start(config: str, node: str, connect_s: int, options: Sequence[str] = ()) -
         if (login := _logins.get(key)) and not login.has_ended:
             return login
         kept = login_folders.find(login_folders.login_prefix(*key))
-        while kept and not _uses_kept:
+        while kept and _blocks_without_kept:
             login_folders.retire(kept.pop())  # so that this command's child processes do not use it either
         _logins[key] = SharedLogin(config, node, [f"-oConnectTimeout={connect_s}", *options], next(iter(kept), None))
         return _logins[key]
 
 
-def use_only_new() -> None:
-    """From now on, use no login of another process, so that a revoked key is refused."""
-    global _uses_kept
+@contextmanager
+def only_new() -> Iterator[None]:
+    """Within the block, use no login of another process, so that a revoked key is refused."""
+    global _blocks_without_kept
     with _lock():
-        _uses_kept = False
+        _blocks_without_kept += 1
         for key, login in list(_logins.items()):
             if login.is_kept:
                 _logins.pop(key).leave()
                 login_folders.retire(login.folder)
+    try:
+        yield
+    finally:
+        with _lock():
+            _blocks_without_kept -= 1
 
 
 def find_open(config: str, node: str) -> SharedLogin | None:

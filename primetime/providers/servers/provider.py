@@ -192,8 +192,8 @@ class ServersProvider(DriverProvider):
     def doctor(self) -> list[Finding]:
         from primetime.providers.servers import checks
 
-        logins.use_only_new()  # a kept login proves no access
-        return checks.of_servers(self.topology)
+        with logins.only_new():  # a kept login proves no access
+            return checks.of_servers(self.topology)
 
     def after_converge(self, progress: Progress, *, has_failed: bool) -> None:
         from primetime.providers.servers import shared_state

@@ -93,8 +93,7 @@ def _locking(change: Change, terms: Terms) -> Iterator[None]:
         with change.provider.rehearsal_lock(change.action, terms.progress) as change.renewal:
             yield
     else:
-        logins.use_only_new()
-        with change.provider.lock(change.action) as change.renewal:
+        with change.provider.lock(change.action) as change.renewal, logins.only_new():
             token = _locked.set(_locked.get() | {cluster})
             try:
                 yield

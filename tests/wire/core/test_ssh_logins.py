@@ -36,7 +36,7 @@ logins.IDLE_S = int(os.environ.get("IDLE_S", logins.IDLE_S))
 if "DELETES" in os.environ:
     logins.close_cluster_at_exit(pathlib.Path(sys.argv[1]).parent)
 if "LOCKS" in os.environ:
-    logins.use_only_new()
+    (locked := logins.only_new()).__enter__()
 os.open(os.environ.get("TERMINAL", os.devnull), os.O_RDWR)  # a new session takes the first terminal that it opens
 ssh.run(sys.argv[1], "store-1", "true")
 for node in sys.argv[2:]:
