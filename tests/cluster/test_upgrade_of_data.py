@@ -1,7 +1,10 @@
-"""Events of an early release are complete in a real HBase: by way of the upgrade stop, and from its backup.
+"""Events of an early release are complete in a real HBase: by way of the upgrade stops, and from its backup.
 
 tests/fault/ha/test_after_upgrade.py shows the same for the last release.
 """
+
+import re
+from pathlib import Path
 
 import pytest
 
@@ -29,6 +32,20 @@ settings:
 """
 
 
+def converge_by_way_of_stops(cli: Cli, folder: Path) -> list[str]:
+    """Converge, after the release that a refusal names, which may name an earlier one. Returns their revisions."""
+    attempt = cli.run("converge", check=False)
+    if attempt.returncode == 0:
+        return []
+    named = re.search(r"revision ([0-9a-f]{8})", attempt.stderr)
+    assert named, attempt.stdout[-3000:] + attempt.stderr[-6000:]
+    revision = named[1]
+    stop = Cli(cli.topology, checkout(folder / revision, revision))
+    earlier = converge_by_way_of_stops(stop, folder)
+    cli.run("converge")
+    return [*earlier, revision]
+
+
 def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeypatch):
     monkeypatch.setenv("PRIMETIME_HOME", str(tmp_path / "home"))
     topology, backups = tmp_path / "test-old-data.yml", str(tmp_path / "backups")
@@ -47,9 +64,7 @@ def test_events_of_a_release_outlast_the_upgrade_and_a_restore(tmp_path, monkeyp
         events = then.run("events", "quiz").stdout.splitlines()
         assert len(events) >= EVENTS
         then.run("backup", "--to", backups)
-        assert f"revision {upgrade_stop.REVISION}" in now.run("converge", check=False).stderr
-        Cli(topology, checkout(tmp_path / "stop", upgrade_stop.REVISION)).run("converge")
-        now.run("converge")
+        assert converge_by_way_of_stops(now, tmp_path)[-1:] == [upgrade_stop.REVISION]
         require_all(events)
     finally:
         assert now.json("down", "--yes", "--purge")["left"] == []
