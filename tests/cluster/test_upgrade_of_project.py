@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 
 from primetime.core.event import ULID
-from primetime.core.paths import REPO, cache
+from primetime.core.paths import cache
 from primetime.drivers.nspawn import leftovers
 from primetime.drivers.nspawn.state import Network
 from tests.support.installed import install
@@ -22,8 +22,6 @@ pytestmark = pytest.mark.release
 
 NAME, NETWORK = "test-own", "test-own-upgrade-trial"
 STORE = "zookeeper, hdfs/namenode, hdfs/datanode, hbase/master, hbase/regionserver, hbase/thrift"
-UNIT = "templates/collector/primetime-collector.service.j2"
-START_S = 20
 CLOUD = f"""\
 name: cloud
 provider: ec2
@@ -49,7 +47,21 @@ groups:
   cache: {roles: [redis], memory_mb: 8192, hosts: [{address: 127.91.0.6}]}
   spare: {roles: [base], memory_mb: 1024, hosts: [{address: 127.91.0.7}]}
 """
-# Runs once on each collector.
+# Each of these runs once on each collector. primetime's own role would restart one collector at a time.
+ALL_AT_ONCE = """\
+from pyinfra import host
+from pyinfra.facts.files import File
+from pyinfra.operations import server
+
+if "collector" in host.groups and not host.get_fact(File, path="/run/restarted"):
+    server.shell(
+        name="Restart the collector slowly",
+        commands=[
+            "systemctl stop primetime-collector && sleep 20",
+            "systemctl start primetime-collector && touch /run/restarted",
+        ],
+    )
+"""
 CARELESS = """\
 from pyinfra import host
 from pyinfra.facts.files import File
@@ -103,9 +115,7 @@ def findings(done: subprocess.CompletedProcess[str]) -> dict[str, Any]:
 def test_a_change_that_restarts_all_collectors_at_once_is_reported_with_its_pause(
     project: Project, tmp_path: Path
 ) -> None:
-    project.write(
-        UNIT, (REPO / UNIT).read_text().replace("ExecStart=", f"ExecStartPre=/bin/sleep {START_S}\nExecStart=")
-    )
+    project.write("deploy.py", ALL_AT_ONCE)
     project.commit()
     summary = tmp_path / "summary.md"
 
