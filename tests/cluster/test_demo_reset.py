@@ -52,7 +52,7 @@ def test_a_reset_restores_the_seeded_state_after_many_faults(demo: Demo, seeded:
     prometheus = live(topology).endpoint("monitoring", "prometheus")
     driver = driver_for(topology)
     nodes = {node.name: node for node in driver.list_nodes()}
-    ClusterControl(live(topology)).fill("collector-1")()
+    ClusterControl(live(topology)).fill("collector-1")
     driver.create_node(
         "collector-9", driver.ex_size(128), next(each for each in driver.list_images() if each.id == topology.image)
     )

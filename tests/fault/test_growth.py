@@ -199,6 +199,7 @@ def test_one_edit_leads_to_the_recommended_roles(cluster: Edited, phones: set[st
 
 def test_the_first_redis_host_leaves(cluster: Edited) -> None:
     follow(cluster, edit(cluster, cache=None), "not declared: cache-1")
+    cluster.run("converge")  # as `down --node` says: the other hosts still name it
 
 
 def test_nothing_is_left_from_the_changes(cluster: Edited) -> None:
