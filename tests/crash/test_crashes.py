@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import signal
 import subprocess
 import threading
@@ -16,7 +17,9 @@ import pytest
 import yaml
 
 from primetime.core.paths import REPO, cache
+from primetime.core.ssh import login_folders
 from primetime.drivers.nspawn import leftovers
+from primetime.drivers.nspawn.state import Network
 from primetime.shows.stage.background import ATTEND
 from tests.conftest import Cli
 from tests.support import seeds
@@ -25,15 +28,19 @@ from tests.support.waiting import TIMEOUT_S, stretch
 pytestmark = pytest.mark.release
 
 STAGES = ("install", "machines", "converge", "verify")  # of the small topology
-QUICK = ("converge", "Ctrl-C")  # in `test --hosts`
 
 ENDINGS: dict[str, Callable[[int], None]] = {
     "Ctrl-C": lambda pid: os.killpg(pid, signal.SIGINT),
     "kill -9 of it": lambda pid: os.kill(pid, signal.SIGKILL),
     "kill -9 of all of it": lambda pid: os.killpg(pid, signal.SIGKILL),
 }
-# Each stage and each ending. The moment within a stage is drawn.
-CASES = [QUICK, ("install", "kill -9 of it"), ("machines", "kill -9 of all of it"), ("verify", "kill -9 of it")]
+# Each stage and each ending, and whether the hosts are deleted first. The moment within a stage is drawn.
+CASES = [
+    ("converge", "Ctrl-C", False),
+    ("install", "kill -9 of it", True),
+    ("machines", "kill -9 of all of it", False),
+    ("verify", "kill -9 of it", True),
+]
 SMALL = {
     "name": "test-crash",
     "provider": "nspawn",
@@ -86,15 +93,24 @@ class Crashing:
     def _mark(self) -> bytes:
         return f"PRIMETIME_HOME={self.folder}".encode()
 
-    def running(self) -> list[str]:
-        """Processes that the demo started."""
+    def running(self, *, with_logins: bool = True) -> list[str]:
+        """Processes that the demo started. Those of its ssh logins stay for the next command, and end with `down`."""
         found = []
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
                 title = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
-                if self._mark in (process / "environ").read_bytes():
+                is_of_demo = self._mark in (process / "environ").read_bytes()
+                if is_of_demo and (with_logins or not self._is_of_open_login(process, title)):
                     found.append(f"{process.name} {title}")
         return found
+
+    def _is_of_open_login(self, process: Path, title: str) -> bool:
+        """ssh has the login's socket in its title. The shell that waits for ssh, and its `cat`, write to the log."""
+        prefix = login_folders.cluster_prefix(Network(self.name).ssh_config.parent)
+        is_master = "[mux]" in title or "-oControlMaster=yes" in title
+        paths = title if is_master else str((process / "fd" / "2").readlink())
+        folder = re.search(rf"/\S*/{prefix}\w+", paths)
+        return folder is not None and Path(folder[0], login_folders.SOCKET).is_socket()
 
 
 def eventually(claim: Callable[[], bool], what: Callable[[], object], deadline_s: float = TIMEOUT_S) -> None:
@@ -157,7 +173,7 @@ def end_and_go_on(crashing: Crashing, stage: str, how: str, from_nothing: bool) 
 
     def only_the_live_page_runs() -> bool:
         """That of a demo which came to its end stays until `down`."""
-        return [ATTEND in title.split() for title in crashing.running()] in ([], [True])
+        return [ATTEND in title.split() for title in crashing.running(with_logins=False)] in ([], [True])
 
     eventually(only_the_live_page_runs, lambda: f"{ended}: still there: {crashing.running()}")
     again = crashing.cli.run("demo", check=False)
@@ -165,13 +181,7 @@ def end_and_go_on(crashing: Crashing, stage: str, how: str, from_nothing: bool) 
     print(ended)
 
 
-@pytest.mark.parametrize(
-    ("stage", "how", "from_nothing"),
-    [
-        pytest.param(stage, how, number % 2 == 0, marks=() if (stage, how) == QUICK else pytest.mark.release)
-        for number, (stage, how) in enumerate(CASES, 1)
-    ],
-)
+@pytest.mark.parametrize(("stage", "how", "from_nothing"), CASES)
 def test_a_small_demo_continues_after_an_end_at_a_random_moment(small, stage, how, from_nothing) -> None:
     assert set(small.seconds) == set(STAGES)
     end_and_go_on(small, stage, how, from_nothing)
