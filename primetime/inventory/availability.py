@@ -85,7 +85,8 @@ def _answers(config: str, node: str) -> bool:
         return True
     shared, within_s = ssh.plain_command(config, node, "true", connect_s), ssh.login_limit(LOGIN_S)
     probes: list[tuple[list[str], float]] = [(shared, within_s)]
-    if not host_knowledge.is_valid(login.began_s) and login.began_s < began_s:  # it may be lost, unlike its host
+    is_old = not host_knowledge.is_valid(login.began_s) and login.began_s < began_s
+    if is_old or login.is_kept:  # it may be lost, unlike its host
         probes = [(shared, stretch(SHARED_S)), (ssh.new_login_command(config, node, "true", connect_s), within_s)]
     for words, limit_s in probes:
         with suppress(subprocess.TimeoutExpired):

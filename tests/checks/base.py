@@ -16,12 +16,14 @@ from tests.checks.breaking import (
     opened,
     outage,
 )
+from tests.support.waiting import stretch
 
 RULE = "nft add table inet stranger && nft add chain inet stranger in '{ type filter hook input priority -10; }' &&"
 CONTROLLER = "$(ip -4 route show default | cut -d' ' -f3)"
 PROCESS = ("Type=exec", "ExecStart=", "ExecStart=/bin/sleep infinity")  # for a unit that has done its work
 FIRST = "tcp flags syn / syn,ack"  # packets of a connection: what a host has begun, and this session, go on
 MEND = "nft delete table inet stranger"
+CLOSED_S = stretch(60)  # longer than `verify` waits for a kept login and then for a new one
 LISTENER = "import socket, time; s = socket.create_server((str(), 5)); time.sleep(900)"
 DISK = "/etc/systemd/system/primetime-disk.service"  # as on EC2
 UPGRADES = "/etc/apt/apt.conf.d/99stranger"
@@ -38,7 +40,7 @@ BREAKS = {
     ),
     "answers ssh": Break(
         # it mends itself: nobody gets in to do it
-        "systemd-run -q --on-active=60 --unit=mend-stranger nft delete table inet stranger; "
+        f"systemd-run -q --on-active={CLOSED_S:.0f} --unit=mend-stranger nft delete table inet stranger; "
         f"{RULE} nft add rule inet stranger in tcp dport {Base().ssh_port} drop",
         "",
     ),

@@ -73,6 +73,27 @@ def test_a_host_that_hangs_is_down_and_one_that_refuses_is_not(tmp_path: Path, m
         assert [node.name for node in answering.answering(hosts, "hdfs_namenode")] == ["store-2"]
 
 
+def open_login(*, is_kept: bool) -> Mock:
+    return Mock(SharedLogin, began_s=time.monotonic(), answered_s=0, client=list, is_kept=is_kept)
+
+
+def test_a_host_that_is_cut_off_just_after_another_command_is_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    """That command's login is taken over without a probe. It hangs, until ssh ends it without a reason."""
+
+    def run_ssh(command: list[str], timeout: float, **_: object) -> subprocess.CompletedProcess:
+        if "-oControlPath=none" in command:
+            return subprocess.CompletedProcess(command, 255, "", "ssh: connect to host: Connection timed out")
+        if timeout < availability.LOGIN_S:
+            raise subprocess.TimeoutExpired(command, timeout)
+        return subprocess.CompletedProcess(command, 255, "", "")
+
+    hosts = inventory("demo")
+    hosts = replace(hosts, located={name: replace(at, ssh_config="config") for name, at in hosts.located.items()})
+    monkeypatch.setattr(subprocess, "run", run_ssh)
+    monkeypatch.setattr(ssh, "log_in", lambda *_: open_login(is_kept=True))
+    assert availability.mark_silent_hosts(hosts, hosts.topology.in_group("hdfs_namenode")).down == {"store-1": SILENT}
+
+
 @pytest.mark.parametrize(("factor", "load", "down"), [("1", 0, {"store-1": SILENT}), ("100", 0, {}), ("1", 1e4, {})])
 def test_a_slow_login_is_an_answer_on_a_slow_or_busy_machine(
     factor: str, load: float, down: dict, monkeypatch: pytest.MonkeyPatch
@@ -84,9 +105,7 @@ def test_a_slow_login_is_an_answer_on_a_slow_or_busy_machine(
 
     hosts = inventory("demo")
     monkeypatch.setattr(subprocess, "run", login)
-    monkeypatch.setattr(
-        ssh, "log_in", lambda *_: Mock(SharedLogin, began_s=time.monotonic(), answered_s=0, client=list)
-    )
+    monkeypatch.setattr(ssh, "log_in", lambda *_: open_login(is_kept=False))
     monkeypatch.setattr(os, "getloadavg", lambda: (load, 0.0, 0.0))
     monkeypatch.setenv("PRIMETIME_TIME_FACTOR", factor)
     hosts = replace(hosts, located={name: replace(at, ssh_config="config") for name, at in hosts.located.items()})
