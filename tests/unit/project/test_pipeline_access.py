@@ -235,3 +235,13 @@ def test_no_empty_array_is_expanded_in_a_way_that_fails_on_macos():
 def test_drift_fails_if_a_parked_cluster_will_miss_a_show(project, risks, code):
     project.write("primetime", f"""#!/bin/sh\necho '{{"steps": [], "parked": true, "shows_at_risk": [{risks}]}}'""")
     assert risks.strip('"') in project.shell("chmod +x primetime; ci/run drift", code).stdout
+
+
+def test_a_parked_cluster_gets_only_the_saved_plan_of_up(project):
+    result = '{"topologies": {"%s": "ec2"}, "steps": [], "parked": true}'
+    files = "touch ci/out/plan/{plan.md,dry-run.md,up.json}"
+    project.write("primetime", f"#!/bin/bash\necho $1 $2 >>calls; {files}; printf '{result}' $PRIMETIME_TOPOLOGY")
+    project.git("init", "-q")
+    project.commit()
+    project.shell("chmod +x primetime; ci/run plan; ci/run apply")
+    assert (project.folder / "calls").read_text().splitlines() == ["check --json", "plan --save", "up --plan"]

@@ -45,6 +45,10 @@ def test_a_key_goes_and_returns_without_a_lost_machine_or_a_port_that_stays_open
         surplus = {resource.key for resource in before} - {resource.key for resource in after}
         assert removed <= surplus
         assert {(kind, name) for kind, name in surplus if kind in OF_ENTRANCES} <= removed
+        earlier = {resource.key: resource.values for resource in before}
+        differing = {resource.key for resource in after if earlier.get(resource.key) != resource.values}
+        applied = {step.resource.key for step in planned.steps if step.verb != "remove"}
+        assert {(kind, name) for kind, name in differing if kind in OF_ENTRANCES} <= applied
 
 
 def test_a_port_that_is_no_longer_declared_is_closed_after_the_new_one_is_open():

@@ -17,12 +17,16 @@ from primetime.cli import _run
 from primetime.core.paths import REPO
 from primetime.core.terminal.console import Console
 from primetime.drivers.aws.errors import CredentialsExpired
+from primetime.drivers.aws.parameters import tagged
+from primetime.drivers.aws.tags import OWNER
 from primetime.project.aws_trial import cleanup, operator_role
 from primetime.providers.ec2 import up_down
 from primetime.providers.ec2.planning import preview
+from primetime.providers.ec2.resources.resource import owner_tags
 from primetime.topology import parse
-from tests.support.aws.account import ADMINISTRATOR
+from tests.support.aws.account import ADMINISTRATOR, TEXT
 from tests.support.aws.moto_server import REGION
+from tests.support.aws.retrying import all_resources
 from tests.support.aws.wire import ec2_error
 from tests.support.servers.pebble import acme_server, route53_zone
 
@@ -78,6 +82,23 @@ def test_the_cleanup_repeats_after_an_error_that_may_pass(services, account, cod
     with suppress(CredentialsExpired):
         cleanup.remove(services, name, lambda _: account.proxy.answers.clear())
     assert (name not in operator_role.existing(services)) == is_repeated
+
+
+def test_the_cleanup_deletes_a_protected_member_and_the_unshipped_spool_of_a_lost_one(services, moto):
+    """Ctrl-C in the step `member` leaves both."""
+    empty = all_resources(moto.url)
+    topology = parse(TEXT.partition("  master:")[0], "t.yml")
+    up_down.up(services, topology, print, wait=False)
+    group = f"{topology.name}-collector"
+    member = services.scaling.list_auto_scale_group_members(group)[0].id
+    services.scaling.ex_complete_hook(group, "configure", member, proceed=True)
+    services.scaling.ex_protect_members(group, [member], True)
+    tags = tagged("volume", owner_tags(topology, "collector"))
+    services.ec2.connection.invoke("CreateVolume", AvailabilityZone=f"{REGION}a", Size=20, **tags)
+
+    assert cleanup._delete_resources(services, topology.name, print) == []
+    assert services.volumes.list_volumes({OWNER: topology.name}) == []
+    assert all_resources(moto.url) == empty
 
 
 def test_without_yes_it_prints_the_cost(services, account):
