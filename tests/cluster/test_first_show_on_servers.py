@@ -8,9 +8,8 @@ import gzip
 import json
 import re
 import shlex
-import shutil
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
@@ -57,6 +56,7 @@ pytestmark = [pytest.mark.release, pytest.mark.random_order(disabled=True)]
 
 SERVERS, SECURITY = "docs/hosts/servers.md", "docs/run/security.md"
 DOCTOR, PLAN, BUCKET_KEYS, LOG_KEYS = own_commands(SERVERS_PAGE, "primetime doctor")
+KEEP, SET_KEPT, *RECOVERY = (block.commands for block in typed("docs/repair/total-loss.md"))
 STOPPED, ABANDONED, REPLACED = "master-1", "collector-3", "store-1"
 REMAINING = [node for node in ADDRESSES if node != ABANDONED]
 KEYS = "~ops/.ssh/authorized_keys"
@@ -103,6 +103,10 @@ def run_job(team: Team, node: str, job: str) -> str:
     return team.console(node, f"systemctl start primetime-{job} || failed=1; {log}; exit ${{failed:-0}}")
 
 
+def type_with_safe(team: Team, operator: Workstation, lines: Sequence[str]) -> None:
+    operator.run(*(line.replace("/media/safe", str(team.safe)) for line in lines))
+
+
 def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
     team.first.run(f"primetime init {PROJECT}", f"git init --quiet {PROJECT}")
     with editing(team.first) as topology:
@@ -113,7 +117,6 @@ def test_a_new_project_with_the_topology_passes_the_checks(team: Team) -> None:
 
 def test_the_commands_of_the_page_create_the_cluster(team: Team) -> None:
     team.type_with_secrets(team.first, [BUCKET_KEYS, LOG_KEYS, *APPLY])
-    shutil.copy(team.first.home / ".primetime" / "backup-keys" / NAME, team.centre.folder / "backup.key")
 
 
 def test_a_host_takes_the_first_backup_with_the_keys_of_the_topology(team: Team) -> None:
@@ -319,6 +322,7 @@ def test_a_server_from_the_old_image_joins_only_without_the_revoked_key(team: Te
 
 def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> None:
     team.second.run("primetime backup", f"primetime forget {shlex.quote(team.votes.pop(0)['user'])} --yes")
+    type_with_safe(team, team.second, KEEP)
     [purge] = own_commands(SERVERS, "racks --purge")
     assert "has protect_data" in team.second.run(purge, code=1)
     with editing(team.second) as topology:
@@ -334,7 +338,7 @@ def test_the_servers_are_given_back_only_without_the_protection(team: Team) -> N
 
 def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(team: Team) -> None:
     """The new cluster has four of the purged servers, and a warehouse as in the manual."""
-    laptop, safe = workstation(team.centre.folder / "third"), team.centre.folder
+    laptop = workstation(team.centre.folder / "third")
     laptop.run(f"git clone --quiet {team.second.project}")
     for node in (nodes := ("collector-1", "master-1", "store-1", "watch-1")):
         team.console(node, f"echo '{laptop.key}' >>{KEYS}")
@@ -343,16 +347,12 @@ def test_a_new_laptop_restores_the_votes_and_their_result_into_an_empty_store(te
         topology |= {"operators": {"third": laptop.key}, "protect_data": True}
         shrink(topology["groups"])
         remove_log_settings(topology)
-    (safe / "secrets").mkdir()
-    (safe / "secrets" / "backup_aws_keys").write_text(team.secrets["backup_aws_keys"] + "\n")
-    _, keys, *steps = (block.commands for block in typed("docs/repair/total-loss.md"))
     assert "secret set backup_aws_keys" in laptop.run("primetime backup key", code=None)
     team.type_with_secrets(laptop, [BUCKET_KEYS])
     assert "copy it to" in laptop.run("primetime backup key", code=None)
-    laptop.run(*(line.replace("/media/safe", str(safe)) for line in keys))
-    laptop.exported["PRIMETIME_BACKUP_KEY"] = (safe / "backup.key").read_text().strip()
-    team.type_with_secrets(laptop, [line for line in APPLY if " set " in line])
-    for line in chain.from_iterable(steps):
+    type_with_safe(team, laptop, SET_KEPT)
+    laptop.exported["PRIMETIME_BACKUP_KEY"] = (team.safe / "backup.key").read_text().strip()  # the block has set it
+    for line in chain.from_iterable(RECOVERY):
         laptop.run(line)
 
     assert stored_voters(laptop) == sorted(vote["user"] for vote in team.votes)

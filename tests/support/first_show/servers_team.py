@@ -50,6 +50,11 @@ class Team:
         keys = dict.fromkeys(("backup_aws_keys", "logs_archive_aws_keys"), f"{seaweedfs.KEY_ID}:{seaweedfs.SECRET}")
         return steps.given_secrets(self.centre.alerts_url) | keys
 
+    @property
+    def safe(self) -> Path:
+        """The folder with the keys and secrets that outlast the cluster and the operators' machines."""
+        return self.centre.folder / "safe"
+
     def topology(self) -> dict[str, Any]:
         """The page's topology with this company's addresses, names, time and sizes, and the polls of their page."""
         data = page.filled_in(page.SERVERS, {**_OWN, page.KEY: self.first.key})
