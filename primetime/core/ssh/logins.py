@@ -6,6 +6,7 @@ A login is an OpenSSH master that stays for the next command, until it has been 
 from __future__ import annotations
 
 import atexit
+import io
 import math
 import os
 import re
@@ -14,6 +15,7 @@ import signal
 import subprocess
 import threading
 import time
+import weakref
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -59,21 +61,22 @@ class SharedLogin:
         self._was_open = False
         self._process: subprocess.Popen[bytes] | None = None  # None for a kept login
         self._probe: subprocess.Popen[bytes] | None = None
-        self._log = -1  # stays readable when the folder has gone
+        self._log: io.FileIO | None = None  # stays readable when the folder has gone
         if kept:
             self._take_over(kept)
         else:
             self._log_in()
 
-    def __del__(self) -> None:
-        with suppress(OSError):
-            os.close(self._log)
+    def _open_log(self) -> io.FileIO:
+        self._log = io.FileIO(self.folder / LOG, "a+")
+        weakref.finalize(self, self._log.close).atexit = False
+        return self._log
 
     def _take_over(self, kept: Path) -> None:
         self.folder = kept
         self._was_open = True
         with suppress(OSError):
-            self._log = os.open(kept / LOG, os.O_RDONLY)
+            self._open_log()
         if login_folders.seconds_since_answer(kept) > RECENT_S:
             nothing = subprocess.DEVNULL
             command = login_folders.control(kept, self._node, "true")
@@ -83,21 +86,17 @@ class SharedLogin:
         lines = _read_lines(self._config, self._node)
         self.folder = login_folders.create(login_folders.login_prefix(self._config, self._node, lines))
         self._was_open = False
-        log = self.folder / LOG
-        with suppress(OSError):
-            os.close(self._log)
-        self._log = os.open(log, os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o600)
         options = [f"-oControlPath={self.socket}", f"-oControlPersist={IDLE_S}", *self._options]
         may_ask = False  # for a password or a code, which only the command's own session can read
         if proxy := re.search(r"(?m)^\s*ProxyCommand (.*)", lines):
-            options.append(f"-oProxyCommand={_with_errors_in(log, proxy[1])}")
+            options.append(f"-oProxyCommand={_with_errors_in(self.folder / LOG, proxy[1])}")
             may_ask = "ssh_jump.py" not in lines and _has_terminal()
         ssh = ["ssh", "-F", self._config, *_MASTER, *options, self._node]
         self._process = subprocess.Popen(
             ["bash", "--norc", "-c", _HOLD_LOGIN, str(self.folder), *ssh],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
-            stderr=self._log,
+            stderr=self._open_log(),
             start_new_session=not may_ask,
         )
 
@@ -162,9 +161,10 @@ class SharedLogin:
 
     def messages(self) -> str:
         """ssh's error output so far."""
-        with suppress(OSError):
-            return os.pread(self._log, os.fstat(self._log).st_size, 0).decode(errors="replace")
-        return ""
+        if not self._log:
+            return ""
+        descriptor = self._log.fileno()
+        return os.pread(descriptor, os.fstat(descriptor).st_size, 0).decode(errors="replace")
 
     def problem(self) -> str:
         """Why it is not open."""

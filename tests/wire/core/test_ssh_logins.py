@@ -30,6 +30,9 @@ pytestmark = pytest.mark.needs("ssh")
 NODE = "store-1"
 PROGRAM = """
 import os, pathlib, sys
+if "GREENLETS" in os.environ:
+    from gevent import monkey
+    monkey.patch_all()
 from primetime.core import ssh
 from primetime.core.ssh import forward as ssh_forward, logins
 logins.IDLE_S = int(os.environ.get("IDLE_S", logins.IDLE_S))
@@ -97,11 +100,12 @@ def run_program(config, **variables):
     return output.strip(), errors
 
 
-def test_later_commands_use_the_login_and_the_ports_of_the_first(servers):
+@pytest.mark.parametrize("variables", [{}, {"GREENLETS": ""}], ids=["threads", "as in a converge"])
+def test_later_commands_use_the_login_and_the_ports_of_the_first(servers, variables):
     config = config_as_on_ec2(servers)
-    first = run_program(config)
+    first = run_program(config, **variables)
     os.utime(Path(first[0]).parents[1] / login_folders.SOCKET, (0, 0))
-    assert (run_program(config), run_program(config), first[1]) == (first, first, "")
+    assert (run_program(config, **variables), run_program(config), first[1]) == (first, first, "")
     assert servers.logins == {GATE: 1, NODE: 1}
 
 
