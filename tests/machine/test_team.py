@@ -24,7 +24,7 @@ TOPOLOGY = {
     **{"name": NAME, "provider": "ssh", "network": f"{PREFIX}.0/24", "controllers": [f"{PREFIX}.10/32"]},
     "ssh": {"user": "ops", "port": 2222, "jump": "gate.example.org", "config": "../../ssh_config"},
     **{"shows": ["quiz"], "partial": True},
-    "app": {"name": "page", "source": "../page", "watch": "1s", "secrets": {"TOKEN": "given"}},
+    "app": {"name": "page", "source": "../page", "watch": "1s", "drain_within": "1s", "secrets": {"TOKEN": "given"}},
     "groups": {
         "web": {"roles": ["app/web"], "memory_mb": 512, "hosts": [{"address": f"{PREFIX}.21"}]},
         "cache": {"roles": ["redis"], "memory_mb": 512, "hosts": [{"address": f"{PREFIX}.22"}]},
@@ -138,7 +138,7 @@ def test_at_the_same_time_one_holds_the_lock_and_the_other_sets_a_secret(team: T
     assert converge.returncode == 0, output
     assert "has to wait: `converge` (pid " in refusal and f" UTC, by first@{socket.gethostname()})" in refusal
     team.first.run("converge")
-    assert team.token() == "value-later"
+    wait_for(lambda: team.token() == "value-later", "the end of the slot with the old value", CLUSTER_S)
 
 
 def test_both_see_the_same_history(team: Team) -> None:
@@ -177,7 +177,7 @@ def test_a_server_that_was_down_gets_what_it_has_missed(team: Team) -> None:
     team.company.console(SECOND, f"mkdir {JOB_FOLDER}")
     team.second.run("converge", "--node", "web-1")
     assert team.company.console(FIRST, state) == team.company.console(SECOND, state)
-    assert team.token() == "value-meanwhile"
+    wait_for(lambda: team.token() == "value-meanwhile", "the end of the slot with the old value", CLUSTER_S)
     team.company.console(SECOND, f"cmp {STATE}/history {JOB_FOLDER}/history; rm -r {JOB_FOLDER}")
 
 
