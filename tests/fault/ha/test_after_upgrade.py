@@ -112,6 +112,7 @@ def test_its_role_drills_and_pipeline_work_with_only_a_new_commit_in_its_require
     project.write("ci/requirements.txt", f"{requirement_of_checkout()}\n")
     project.commit()
     project.shell("ci/run install; ci/run check; ci/run list; ci/run plan; ci/run apply; ci/run drift")
-    assert json.loads((project.folder / "ci/out/plan/converge.json").read_text())["operations"] == []
+    plan = json.loads((project.folder / "ci/out/plan/converge.json").read_text())
+    assert {operation["outcome"] for operation in plan["operations"]} == {"same"}
     assert now.ssh("warehouse-1", "systemctl is-active primetime-counter") == "active\n"
     project.shell("primetime drill drills/burst.feature drills/collector-dies.feature")
