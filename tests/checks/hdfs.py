@@ -6,7 +6,6 @@ from tests.checks.breaking import CONVERGED, KEPT, Break, as_root, changed, clos
 from tests.checks.hbase import DROPPED
 from tests.conftest import Cli
 
-ELECTION_LOCK = "/hadoop-ha/primetime/ActiveStandbyElectorLock"
 SITE = "hdfs-site.xml"
 JAVA = f'env -C / runuser -u hdfs -- java -Xmx64m -cp "{KEPT}:$(ls -d /opt/primetime/jars-*)/*" '
 AT = f"-fs hdfs://$(hostname):{HdfsNamenode().rpc_port}"
@@ -62,18 +61,17 @@ NAMENODE = {
 
 
 def unled(cli: Cli) -> None:
-    """Both failover controllers run, and lose their election to a lock without an owner."""
-    nodes = [node.name for node in load(str(cli.topology)).in_group("hdfs_zkfc")]
+    """While the failover controllers are halted, a NameNode that starts stays standby."""
+    nodes = [node.name for node in load(str(cli.topology)).in_group("hdfs_namenode")]
     for node in nodes:
-        cli.ssh(node, "systemctl", "stop", "primetime-hdfs-zkfc")
-    cli.ssh(nodes[0], f"hbase zkcli delete {ELECTION_LOCK}; hbase zkcli create {ELECTION_LOCK}")
+        cli.ssh(node, "systemctl", "kill", "-s", "STOP", "primetime-hdfs-zkfc")
     for node in nodes:
-        cli.ssh(node, "systemctl", "start", "primetime-hdfs-zkfc")
+        cli.ssh(node, "systemctl", "restart", "primetime-hdfs-namenode")
 
 
 def led(cli: Cli) -> None:
-    node = load(str(cli.topology)).in_group("hdfs_zkfc")[0]
-    cli.ssh(node.name, f"hbase zkcli delete {ELECTION_LOCK}")
+    for node in load(str(cli.topology)).in_group("hdfs_zkfc"):
+        cli.ssh(node.name, "systemctl", "kill", "-s", "CONT", "primetime-hdfs-zkfc")
 
 
 JOURNALNODE = {

@@ -158,8 +158,12 @@ def the_way(group: str, sentence: str) -> Break:
 
 
 def verify(cli: Cli, *words: str) -> tuple[int, list[dict[str, str]]]:
+    """Its exit code and findings. It names a halted service as the cause, so the checks that follow that count too."""
     done = cli.run("verify", "--json", *words, check=False)
-    return done.returncode, json.loads(done.stdout.splitlines()[-1])["failed"]
+    report = json.loads(done.stdout.splitlines()[-1])
+    halted = {(each["node"], each["role"]) for each in report["failed"] if each["promise"].endswith(" is running")}
+    following = [each for each in report["following"] if (each["node"], each["role"]) in halted]
+    return done.returncode, report["failed"] + following
 
 
 def until(settled: Callable[[int, list[dict[str, str]]], bool], cli: Cli, *words: str) -> None:
