@@ -64,7 +64,6 @@ NOT_COMPARED = (  # patterns of AWS's calls and their parameters
     "*.ResourceType",
     "*Tags.Resource*",
     "*.tags.*",
-    "PutBucketTagging.*",
     "*Description",
     # They cannot be changed at AWS. Other names in the topology request another certificate.
     "Create*.VpcId",
