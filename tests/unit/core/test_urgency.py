@@ -129,7 +129,7 @@ def test_the_probe_runs_on_a_host_with_only_the_standard_library(tmp_path, monke
         write_text(tmp_path / name, f"#!/bin/sh\n{script}\n", mode=0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     with socket.create_server(("127.0.0.1", 0)) as server:
-        requests = {"port": (*server.getsockname(), "\0\xd2", 0.05, 0)}
+        requests = {"port": (*server.getsockname(), "\0\xd2", 0.05)}
         seen = service_health._look(ssh.Host("config", "store-1"), ["primetime-absent"], requests)
     assert [unit[:3] for unit in seen.pop("units")] == [["primetime-absent", "down", "failed"]]
     assert seen == {"sockets": "", "answers": {"port": None}}
