@@ -40,7 +40,12 @@ def warehouse_of(inventory: Inventory, login: str = "controller") -> Iterator[ps
 
     host, port = _find_endpoint(inventory)
     wait_s = round(stretch(CONNECT_S))
-    where = f"host={libpq_host(host, port)} port={port} dbname=warehouse user={login} connect_timeout={wait_s}"
+    try:
+        reached_at = libpq_host(host, port)
+    except PrimetimeError:
+        _require_answer(inventory)
+        raise
+    where = f"host={reached_at} port={port} dbname=warehouse user={login} connect_timeout={wait_s}"
     try:
         with closing(_log_in(where, inventory, cast(passwords.Name, f"warehouse_{login}"))) as connection:
             set_json_loads(loads, connection)

@@ -42,14 +42,14 @@ TOGETHER = [
     Row("open hbase", until="until Ctrl-C"),
     Row("open prometheus", (WATCH,), until="until Ctrl-C"),
     Row("logs --since 1m", (WATCH,)),  # the log store has the lines of the other hosts
-    Row("logs --since 1h --node web-2"),
+    Row("logs --since 1h --node web-2", asks=(WATCH,)),
     Row(f"events {SHOW}"),
     Row("ledger --runs 1", (COLLECTOR, REDIS)),
     Row("ledger deadletters list"),
     Row(f"archive {SHOW} --to {{folder}}/archive", (COLLECTOR,)),
     Row("archive logs --since 1m --to {folder}/logs", (WATCH,)),
     Row("snapshot list"),
-    Row(f"show report {SHOW} --output {{folder}}/report.html", (COLLECTOR, REDIS)),
+    Row(f"show report {SHOW} --output {{folder}}/report.html", (COLLECTOR, WATCH)),  # another Redis is the primary
     Row(f"show audience {SHOW}", (WAREHOUSE,)),
     Row("warehouse sql 'SELECT 1'", (WAREHOUSE,)),
     Row("warehouse status", (WAREHOUSE, COLLECTOR)),

@@ -1,5 +1,6 @@
 """An inventory with hosts that are down: clients use the others, and no configuration changes."""
 
+import json
 import os
 import socket
 import subprocess
@@ -11,14 +12,14 @@ from unittest.mock import Mock
 import pytest
 import redis
 
-from primetime.core import ssh
+from primetime.core import connections, ssh
 from primetime.core.ssh.logins import SharedLogin
 from primetime.inventory import availability, phones
-from primetime.inventory.clients import answering
+from primetime.inventory.clients import answering, warehouse
 from primetime.inventory.clients.hbase import gateway_of, hbase_of
 from primetime.inventory.clients.redis import client_of, translate_redis_errors
 from primetime.inventory.model import MISSING, SILENT, STOPPED, HostAccess, HostsDown, Inventory
-from primetime.topology import load
+from primetime.topology import load, parse
 
 
 def inventory(name: str, **down: str) -> Inventory:
@@ -146,3 +147,15 @@ def test_the_only_host_of_a_role_is_named_if_it_hangs_and_used_when_it_is_back(m
         hbase_of(silence.inventory("demo", "store-1"))
     hosts = silence.inventory("demo")
     assert gateway_of(hosts) == hosts.endpoint("hbase_thrift", "thrift")
+
+
+def test_a_warehouse_whose_host_hangs_before_the_login_is_down(monkeypatch):
+    groups = {"warehouse": {"roles": ["warehouse"], "count": 1, "memory_mb": 512}}
+    declared = {"name": "t", "provider": "nspawn", "image": "bookworm", "partial": True, "shows": ["quiz"]}
+    topology = parse(json.dumps(declared | {"groups": groups}), "t.yml")
+    access = replace(HostAccess("127.0.9.1", "", "", ""), ssh_config="config")
+    hosts = Inventory(topology, {"warehouse-1": access}, "127.0.9.0/24", ())
+    Silence(monkeypatch).silent = {"warehouse-1"}
+    monkeypatch.setattr(connections, "socket_path", Mock(side_effect=ConnectionError("Connection timed out")))
+    with pytest.raises(HostsDown, match="warehouse-1"), warehouse.warehouse_of(hosts):
+        pass
