@@ -16,6 +16,7 @@ from typing import Any
 
 from primetime.converge import converge
 from primetime.converge.engine import summary
+from primetime.core import notices
 from primetime.core.errors import Interrupted, NotAsDeclared, PrimetimeError, UsageError
 from primetime.core.messages.progress import Progress, prefixed
 from primetime.inventory import lowered_limits
@@ -120,8 +121,12 @@ def _roll_one(inventory: Inventory, node: NodeSpec, record: Record, progress: Pr
     record.stopped = node.name  # until the host is healthy again, so that a killed roll can be resumed
     _write(topology, record)
     progress(f"{node.name}: moving its regions and leader roles to other hosts")
-    handover.hand_over(inventory, node)
-    report = converge(topology, limit=[node.name], progress=prefixed(progress, f"{node.name}: "))
+    try:
+        handover.hand_over(inventory, node)
+        report = converge(topology, limit=[node.name], progress=prefixed(progress, f"{node.name}: "))
+    except PrimetimeError:
+        notices.send(f"roll stopped at {node.name}. Repair the cause below, then {_next_steps(topology)}")
+        raise
     for line in summary.change_lines(report):
         progress(line)
     if report.failures:

@@ -209,6 +209,7 @@ def test_nobody_can_remove_the_key_that_they_are_using(team: Team) -> None:
     assert team.company.console(SECOND, f"cat {KEYS}; ls -l ~ops/.ssh") == before
     team.declare_both(team.second)
     commit(team.second.project)
+    team.second.run("converge", "--node", "cache-1", "--accept", "readmitted-key")
 
 
 def test_a_key_that_the_company_has_also_authorized_is_reported(team: Team) -> None:

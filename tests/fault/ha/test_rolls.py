@@ -60,7 +60,7 @@ def offer_an_update(cluster: Edited, folder: Path, nodes: list[str]) -> None:
 
 def test_a_bad_change_stops_at_the_first_host_and_is_taken_back(ha: Store, cluster: Edited) -> None:
     before = cluster.document
-    declare(cluster, hbase_regionserver_jvm_options=["-XX:+NoSuchOption"])
+    declare(cluster, hbase_regionserver_jvm_options=["-Djava.security.manager"])  # Java takes it, but not HBase
     try:
         done = cluster.run("roll", "store", "--yes", check=False)
         assert (done.returncode, "roll stopped" in done.stderr) == (1, True), done.stderr[-2000:]

@@ -1,5 +1,6 @@
 """The order of hosts in a roll, where it stops, and how it is resumed and reverted. The hosts are a model."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -121,6 +122,15 @@ def test_an_interrupted_roll_names_the_commands_that_continue_and_undo_it(hosts:
     with pytest.raises(NotAsDeclared, match=commands):
         roll()
     assert roll(resume=True) == ["store-2", "store-1"]
+
+
+def test_a_roll_that_a_host_refuses_names_the_commands_that_continue_and_undo_it(hosts, monkeypatch):
+    told = []
+    monkeypatch.setattr(roll_fixed.notices, "send", told.append)
+    monkeypatch.setattr(roll_fixed, "converge", Mock(side_effect=UsageError("Unrecognized VM option")))
+    with pytest.raises(UsageError, match="VM option"):
+        roll()
+    assert re.search(r"roll stopped at store-\d.* --yes --resume.* --yes --back", told[-1])
 
 
 def test_a_roll_is_reverted_in_reverse_order(hosts: Hosts) -> None:
