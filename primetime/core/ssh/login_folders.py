@@ -17,11 +17,13 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+from primetime.core.waiting import scale_by_load
+
 PREFIX = "primetime-"
 SOCKET = "socket"
 LOG = "log"
 MAX_TEMP_BYTES = 32  # a socket's path has at most 104 bytes on macOS, and ssh appends 17 while it creates one
-END_S = 2
+ORDER_S = 0.5  # for ssh on this machine to take an order. A suspended one must not delay a command on air
 
 
 def cluster_prefix(folder: Path) -> str:
@@ -83,7 +85,7 @@ def _order(folder: Path, order: str) -> None:
     nothing = subprocess.DEVNULL
     with suppress(subprocess.TimeoutExpired):
         command = control(folder, "-O", order, "host")
-        subprocess.run(command, stdin=nothing, stdout=nothing, stderr=nothing, timeout=END_S)
+        subprocess.run(command, stdin=nothing, stdout=nothing, stderr=nothing, timeout=scale_by_load(ORDER_S))
     shutil.rmtree(folder, ignore_errors=True)  # also that of an ssh that was killed
 
 

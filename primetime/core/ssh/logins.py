@@ -22,13 +22,14 @@ from pathlib import Path
 
 from primetime.core.paths import program_beside
 from primetime.core.ssh import login_folders
-from primetime.core.ssh.login_folders import END_S, LOG, SOCKET
+from primetime.core.ssh.login_folders import LOG, SOCKET
 from primetime.core.waiting import pause, stretch
 
 IDLE_S = 600
 RECENT_S = 5  # a kept login that has not answered for so long may be lost, as after a change of network
 PROBE_S = 2  # for its answer, before a new login replaces it
 POLL_S = 0.005
+END_S = 2
 SSH_ERROR = 255
 TIMED_OUT = "the login timed out"
 
@@ -113,8 +114,9 @@ class SharedLogin:
                 self.answered_s = self.began_s
                 login_folders.note_answer(self.folder)
             else:
-                login_folders.retire(self.folder)
+                lost = self.folder
                 self._log_in()
+                login_folders.retire(lost)
             return False
 
     def _end_probe(self) -> None:
