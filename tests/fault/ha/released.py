@@ -41,7 +41,7 @@ SECRETS = {"backup_aws_keys": "cluster:password-of-the-bucket", "counter_key": "
 SETTINGS = {
     "collector_certificate": "own",
     "hbase_regions_per_server": 2,  # a server's only region splits at 256 MB
-    "hbase_region_mb": 4,  # so that regions split during the tests
+    "hbase_region_mb": 2,  # so that regions split during the evening, which gives each about 2.5 MB
     "logs_sender_files": {"shop": {"path": "/var/log/shop/*.log"}},
     "logs_archive_to": LOG_ARCHIVE,
 }

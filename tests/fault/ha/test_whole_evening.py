@@ -114,13 +114,14 @@ def test_the_backup_can_be_read(evening: Evening) -> None:
 
 def test_regions_have_split_and_were_compacted(evening: Evening) -> None:
     inventory, group = evening.inventory, "hbase_regionserver"
+    wait_for(lambda: count_regions(inventory) > evening.first_regions, "a split after the last flush", CLUSTER_S)
     name = "Hadoop:service=HBase,name=RegionServer,sub=Server"
     cells = sum(
         wait_for(partial(health.read_bean, inventory, node, group, name), "it has metrics")["compactedCellsCount"]
         for node in inventory.topology.in_group(group)
     )
     print(f"{evening.first_regions} regions became {count_regions(inventory)}; {cells:,} cells were compacted")
-    assert count_regions(inventory) > evening.first_regions and cells > UPDATES
+    assert cells > UPDATES
 
 
 @pytest.mark.parametrize(("node", "unit"), AGENTS)
