@@ -48,8 +48,10 @@ OPEN, CLOSE, RESULT, STATUS, SSH = "poll open", "poll close", "poll result", "st
 ANSWERS = {OPEN: "choices: ", CLOSE: " until ", STATUS: '"votes"', "plan": "no changes", SSH: "", RESULT: "final: "}
 PLAIN, DESK_OPEN, DESK_CLOSE = "plain ssh HOST true", "desk: open", "desk: close"
 FIRST = "{}, as the first command"
-IN_PLAIN_LOGINS = {OPEN: 2, CLOSE: 2, DESK_OPEN: 1, DESK_CLOSE: 1, STATUS: 3}  # the goals
-IN_PLAIN_LOGINS |= {FIRST.format(OPEN): 3.5, FIRST.format(CLOSE): 3.5}
+IN_PLAIN_LOGINS = {  # the goals
+    **{OPEN: 2.0, CLOSE: 2.0, DESK_OPEN: 1.0, DESK_CLOSE: 1.0, STATUS: 3.0},
+    **{FIRST.format(OPEN): 3.5, FIRST.format(CLOSE): 3.5},
+}
 ROUND_TRIPS = {OPEN: 12, CLOSE: 12, RESULT: 25}
 BESIDE_SSH_ROUNDS = 5
 DESK_POLLS = [f"desk{number}" for number in range(BESIDE_SSH_ROUNDS)]
@@ -244,7 +246,7 @@ def compare_with_ssh(cluster: Servers) -> bool:
         end_s = median(timing.seconds for timing in timings[name])
         is_met &= answer_s <= goal * plain_s
         figures = (f"{figure:.2f}" for figure in (answer_s, answer_s / plain_s, end_s, end_s / plain_s))
-        rows.append((name, *figures, f"{goal}{_describe_miss(answer_s / plain_s, end_s / plain_s, goal)}"))
+        rows.append((name, *figures, f"{goal:g}{_describe_miss(answer_s / plain_s, end_s / plain_s, goal)}"))
     print(table(rows, ("command", "seconds until the answer", "ratio", "until its end", "ratio", "goal")))
     return is_met
 

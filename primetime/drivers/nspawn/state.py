@@ -18,6 +18,7 @@ from __future__ import annotations
 import contextlib
 import re
 import shutil
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime
@@ -36,6 +37,7 @@ NETWORK_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,30}")
 NODE_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?")
 DEFAULT_WEIGHT = 100  # CPU weight; the default of systemd and the kernel
 LOCK_TIMEOUT_S = 60  # long enough to delete all files of a network's nodes
+_thread_locks: dict[str, threading.RLock] = {}  # by network
 
 
 @dataclass(frozen=True)
@@ -147,8 +149,9 @@ class Network:
 
     @contextlib.contextmanager
     def changing(self, what: str) -> Iterator[None]:
-        """Keep other processes from changing this network's files."""
-        with file_lock.locked(self.lock, f"{self.name}: {what}", LOCK_TIMEOUT_S):
+        """Keep others from changing this network's files. Only the wait for another process has a time limit."""
+        own_threads = _thread_locks.setdefault(self.name, threading.RLock())
+        with own_threads, file_lock.locked(self.lock, f"{self.name}: {what}", LOCK_TIMEOUT_S):
             yield
 
     def cidr(self) -> IPv4Network | None:

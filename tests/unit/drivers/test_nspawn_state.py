@@ -1,6 +1,7 @@
 """The state of hosts on disk, in the process table and in the mount table."""
 
 import os
+import time
 from ipaddress import IPv4Network
 from pathlib import Path
 
@@ -8,6 +9,7 @@ import pytest
 
 from primetime.core.errors import PrimetimeError
 from primetime.core.filesystem import file_lock
+from primetime.core.parallel import in_parallel
 from primetime.drivers.nspawn import cgroup, commands, machine, ssh, state
 from primetime.drivers.nspawn.state import Network, NodeRecord
 from primetime.providers.doctor.leftovers import list_leftovers
@@ -36,6 +38,18 @@ def network(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Network:
 
 def record(name: str, address: str) -> NodeRecord:
     return NodeRecord(name, address, 256, None, "bookworm", "/nowhere")
+
+
+def test_the_threads_of_one_command_wait_for_each_other_without_a_time_limit(network, monkeypatch):
+    """As when `down` deletes many hosts on a busy disk."""
+
+    def change(name):
+        with network.changing(f"destroying {name}"):
+            time.sleep(0.02)
+        return name
+
+    monkeypatch.setattr(state, "LOCK_TIMEOUT_S", 0)
+    assert in_parallel(change, ["a", "b", "c"]) == ["a", "b", "c"]
 
 
 def test_other_accounts_cannot_look_into_hosts_disks(network: Network) -> None:
