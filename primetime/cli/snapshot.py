@@ -7,9 +7,8 @@ from primetime.cli.host_options import add_dry_run, add_during_show, overrides_o
 from primetime.core.errors import UsageError
 from primetime.core.terminal.console import Console, table
 from primetime.inventory.live import live
-from primetime.maintenance import snapshot_list
 from primetime.topology import Topology, load
-from primetime.workflows.data import snapshot
+from primetime.workflows.data import snapshot, snapshot_list
 from primetime.workflows.guards.changing import changing, preview
 
 

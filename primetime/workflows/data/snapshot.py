@@ -10,12 +10,12 @@ from primetime.data.storage.polls import restores
 from primetime.inventory.clients.hbase import hbase_of
 from primetime.inventory.live import live
 from primetime.inventory.model import Inventory
-from primetime.maintenance import snapshot_list
-from primetime.maintenance.snapshot_list import Snapshot
 from primetime.maintenance.snapshots import Snapshots, on_master
 from primetime.rolespec.settings import value
 from primetime.shows.erasure.erase_again import keeping_erasures
 from primetime.topology import Topology
+from primetime.workflows.data import snapshot_list
+from primetime.workflows.data.snapshot_list import Snapshot
 from primetime.workflows.guards.changing import changing
 from primetime.workflows.guards.policy import Overrides
 

@@ -13,10 +13,10 @@ from primetime.core.messages.progress import SILENT
 from primetime.core.records.verdict import Verdict
 from primetime.data.storage.tables import digests, erasures, forgotten
 from primetime.inventory.records import guard_record
-from primetime.maintenance.snapshot_list import Snapshot
 from primetime.shows.erasure import erasure_records, forget_viewer
 from primetime.topology import load
 from primetime.workflows.data import delete_shows, erasure, forget, snapshot
+from primetime.workflows.data.snapshot_list import Snapshot
 from primetime.workflows.guards.policy import NO_OVERRIDES
 from tests.support.steps import Refused, Steps
 

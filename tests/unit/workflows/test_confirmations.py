@@ -10,7 +10,6 @@ from primetime.core.errors import NotAsDeclared, UsageError
 from primetime.data.archive import shows
 from primetime.data.archive.places import open_destination
 from primetime.data.storage.receipts import Receipt
-from primetime.maintenance.snapshot_list import Snapshot
 from primetime.providers.base import DeletionPlan, DownOptions
 from primetime.providers.ec2 import provider as ec2
 from primetime.providers.ec2.scaling import orphaned_spools
@@ -18,6 +17,7 @@ from primetime.providers.local import ownership
 from primetime.providers.local.provider import LocalProvider
 from primetime.providers.processes.provider import ProcessesProvider
 from primetime.providers.servers.provider import ServersProvider
+from primetime.workflows.data.snapshot_list import Snapshot
 from primetime.workflows.lifecycle.down import down
 from tests.support.guarded_cluster import ADMITTED, NAME, GuardedCluster, WorkBegins, admit
 
@@ -43,7 +43,7 @@ def cluster_on(tmp_path, monkeypatch, capsys, no_local_hosts):
         )
         monkeypatch.setattr(orphaned_spools, "volume_driver", admit)
         snapshot = Snapshot("first", datetime(2026, 11, 22, tzinfo=UTC), datetime(2026, 11, 29, tzinfo=UTC))
-        monkeypatch.setattr("primetime.maintenance.snapshot_list.read_on_hosts", lambda _: [snapshot])
+        monkeypatch.setattr("primetime.workflows.data.snapshot_list.read_on_hosts", lambda _: [snapshot])
         return cluster
 
     return create

@@ -293,7 +293,8 @@ def test_what_cannot_be_read_is_unknown_and_a_poll_still_closes_without_redis(st
     monkeypatch.setattr(in_hbase, "read", Mock(side_effect=HbaseUnavailable("the gateway does not answer")))
     operator = Person(f"{desk.url}/#{desk.own_token}")
     wait_for(lambda: "no store for polls answers" in str(operator.state()["details"]), "the desk names the outage")
-    assert anna.poll()["actions"] and not anna.state()["are_polls_current"]
+    wait_for(lambda: not anna.state()["are_polls_current"], "the next reading of the polls fails too")
+    assert anna.poll()["actions"]
     studio.order(anna, "open", "semi")
     assert anna.poll("semi")["order"] == {"action": "open", "state": "failed", "cause": "store"}
     assert not re.search("answer|gateway|socket|HBase|store-1", json.dumps(anna.state()))

@@ -14,8 +14,9 @@ import pytest
 from primetime.core.errors import PrimetimeError
 from primetime.core.paths import REPO
 from primetime.data.storage.hbase import Hbase, admin, rpc
-from primetime.maintenance import compaction, snapshot_list
+from primetime.maintenance import compaction
 from primetime.maintenance.snapshots import Snapshots
+from primetime.workflows.data import snapshot_list
 from tests.support.hbase.loopback import LoopbackHbase
 from tests.support.hbase.tools import PAGE
 from tests.support.waiting import wait_for
