@@ -301,7 +301,7 @@ def _check_permissions(services: Aws, topology: Topology) -> Findings:
         return  # root may do everything
     denied = dict[str, None]()
     for statement in operator_policy.policy(topology, services.account)["Statement"]:
-        if statement["Effect"] == "Deny":  # nobody needs its actions, and IAM cannot simulate `*`
+        if statement["Effect"] == "Deny":  # no step needs its actions, and IAM cannot simulate `*`
             continue
         resources = [arn.replace("*", "x") if arn != "*" else arn for arn in statement["Resource"]]
         context = operator_policy.context(statement)
