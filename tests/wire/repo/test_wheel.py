@@ -35,10 +35,11 @@ def test_the_manual_s_commands_of_pipx_install_upgrade_and_uninstall(tmp_path: P
         "`(pipx .*?)`", (REPO / "docs/start/install.md").read_text()
     )
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"} | {"HOME": str(tmp_path)}
+    source = f'--python {sys._base_executable} "$0"'  # Debian's pipx has an older one
     lines = [
-        install.replace("/path/to/clone", '"$0"'),
+        install.replace("/path/to/clone", source),
         ensure_path,
-        f'{upgrade} "$0"',
+        f"{upgrade} {source}",
         "~/.local/bin/primetime --version",
         uninstall,
     ]
